@@ -4,8 +4,8 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace RaftStore.Aspire.Hosting;
 
-/// <summary>Reports the cluster as healthy if any node is ready, because a ready node implies a quorum. One stopped node therefore does not block
-/// <c>WaitFor</c>.</summary>
+/// <summary>Reports the cluster as healthy if any node is ready, because a ready node implies a quorum. As long as a quorum remains, a stopped node does not
+/// block Aspire's <c>WaitFor</c>.</summary>
 internal sealed class QuorumHealthCheck(RaftStoreResource cluster) : IHealthCheck
 {
     /// <summary>The timeout limits the wait for a frozen node, but is long enough for an election.</summary>

@@ -11,8 +11,8 @@ public static class RaftStoreBuilderExtensions
 
     /// <summary>Runs a cluster as processes on this machine. Give it to a project with <c>WithReference</c>, and connect there with
     /// <c>AddRaftStoreClient</c> and the same name. The data is kept between runs.</summary>
-    /// <remarks>Publishing deploys no nodes. Instead, set the secret parameter <c>NAME-connection-string</c> to the connection string of your own
-    /// cluster.</remarks>
+    /// <remarks>Publishing deploys no nodes. For a published application, set the secret parameter <c>NAME-connection-string</c> to the connection string of
+    /// your own cluster.</remarks>
     /// <param name="name">The name of the resource and of its connection string.</param>
     /// <param name="nodeCount">The number of nodes: 1, 3 or 5. Each cluster size keeps separate data.</param>
     /// <param name="port">The first node's port for clients; the other nodes use the next ports. Null picks free ports.</param>
@@ -83,9 +83,9 @@ public static class RaftStoreBuilderExtensions
         return builder;
     }
 
-    /// <summary>Gives every node a flag of <c>raftstore</c>. A node with an invalid flag exits, and its log names the flag.</summary>
+    /// <summary>Passes a <c>raftstore</c> command-line flag to every node. A node with an invalid flag exits, and its log names the flag.</summary>
     /// <param name="name">The flag without the dashes, such as <c>request-timeout</c>.</param>
-    /// <param name="value">The flag's value; <c>true</c> for a switch.</param>
+    /// <param name="value">The flag's value; <c>true</c> to turn on a Boolean flag.</param>
     /// <exception cref="ArgumentException">The flag would override a node's name, directory or address.</exception>
     public static IResourceBuilder<RaftStoreResource> WithFlag(this IResourceBuilder<RaftStoreResource> builder, string name, string value)
     {
@@ -101,7 +101,7 @@ public static class RaftStoreBuilderExtensions
     {
         IDistributedApplicationBuilder builder = cluster.ApplicationBuilder;
 
-        // Bypass Aspire's proxy. The proxy accepts connections even for a stopped node, so clients would wait for a timeout.
+        // Bypass Aspire's proxy. Through the proxy, a connection to a stopped node would time out instead of failing at once.
         return builder.AddExecutable($"{cluster.Resource.Name}-{NodeName(index)}", "dotnet", builder.AppHostDirectory)
             .WithHttpEndpoint(port, name: RaftStoreResource.ClientEndpoint, isProxied: false)
             .WithEndpoint(name: RaftStoreResource.PeerEndpoint, scheme: "tcp", isProxied: false)

@@ -20,7 +20,7 @@ public sealed class RaftStoreResource : Resource, IResourceWithConnectionString
     /// <c>NAME-connection-string</c>.</summary>
     public ReferenceExpression ConnectionStringExpression { get; internal set; } = ReferenceExpression.Empty;
 
-    /// <summary>The data directory; null to use a folder in Aspire's store.</summary>
+    /// <summary>The data directory; null to use a folder under the AppHost's <c>obj</c> folder.</summary>
     internal string? DataDirectory { get; set; }
 
     /// <summary>The path of the server program; null to use the server in this package.</summary>

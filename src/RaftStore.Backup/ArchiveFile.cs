@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace RaftStore.Backup;
 
-/// <summary>A file with a full backup or a list of changes. The file's path encodes all of this record's parameters, so a directory listing is enough to plan a
+/// <summary>A file with a full backup or a list of changes. The file's path describes the file completely, so a directory listing is enough to plan a
 /// restore.</summary>
 /// <remarks>
 /// <code>

@@ -13,7 +13,7 @@ namespace RaftStore.Backup;
 public sealed record RestoredStore(KvStore Store, EntryId LastEntry, bool IsNewest);
 
 /// <summary>The full backups and archived changes in a directory or in S3. Each cluster has its own folder, named after the cluster id.</summary>
-/// <remarks>Both kinds of file are snapshot files, with their checksums, and optionally encrypted. Every method blocks, and reports failures as
+/// <remarks>Full backups and change files both use the checksummed snapshot format, and can be encrypted. Every method blocks, and reports failures as
 /// <see cref="BackupException"/>. Each <c>progress</c> callback receives the number of bytes processed since its previous call, and may block. Not
 /// thread-safe.</remarks>
 public sealed class BackupArchive : IDisposable
@@ -23,7 +23,7 @@ public sealed class BackupArchive : IDisposable
     /// <summary>Sorts after all names.</summary>
     private const string LastName = "\uffff";
 
-    /// <summary>The maximum number of failed files to remember for deletion. Failed files beyond this limit are eventually deleted by pruning.</summary>
+    /// <summary>The maximum number of failed files to remember for deletion. If more files fail, pruning eventually deletes the forgotten ones.</summary>
     private const int MaxFailedFiles = 1000;
 
     // Files whose write or check failed, and that may still exist.
@@ -31,7 +31,7 @@ public sealed class BackupArchive : IDisposable
     private readonly BackupTarget _target;
     private readonly BackupKeys? _keys;
 
-    /// <summary>Validates the arguments and reads the key file. Does not touch the target.</summary>
+    /// <summary>Validates the arguments and reads the key file. Does not access the backup directory or S3.</summary>
     /// <param name="location">A directory, or <c>s3://BUCKET/PREFIX</c>.</param>
     /// <param name="s3Endpoint">The URL of an S3-compatible server; null for Amazon S3.</param>
     /// <param name="keyFile">The file with the encryption keys; null for no encryption.</param>
@@ -91,15 +91,17 @@ public sealed class BackupArchive : IDisposable
     /// <summary>True if this archive has the file's key, or if neither the archive nor the file uses encryption.</summary>
     public bool CanRead(ArchiveFile file) => KeyError(file) is null;
 
-    /// <summary>Follows the archived changes from the given revision up to the first gap, and returns the last revision. Archiving resumes there.</summary>
-    /// <remarks>A listed file may be incomplete, because some S3 servers keep the beginning of an interrupted upload. This method therefore reads the last
-    /// file, and ignores that file if it is damaged or needs another key. Earlier files need no check, because each was checked when archiving resumed from
-    /// it.</remarks>
+    /// <summary>Returns the last revision that is archived without a gap, starting from the given revision. Archiving resumes at the returned
+    /// revision.</summary>
+    /// <remarks>A listed file may be incomplete, because some S3 servers keep the beginning of an interrupted upload. This method reads the last change file,
+    /// and ignores it if it is damaged or encrypted with another key. Only the last file needs a check, because each earlier file was checked before archiving
+    /// continued after it.</remarks>
     public long Reach(ClusterId cluster, long revision, Action<int> progress) =>
         BackupCatalog.Follow(revision, List(cluster, isFull: false, ArchiveFile.FirstNameOf(revision))).Reverse()
             .FirstOrDefault(file => file.Revision > revision && IsIntact(file, progress))?.Revision ?? revision;
 
-    /// <summary>Writes a file, reads it back and checks its checksums. Then marks a full backup as verified. A file that fails the check is deleted.</summary>
+    /// <summary>Writes a file, reads it back and checks its checksums. A full backup that passes the check is marked as verified. A file that fails the check
+    /// is deleted.</summary>
     /// <param name="file">The file to create; its key id must be <see cref="KeyId"/>.</param>
     /// <param name="metadata">The last log entry and the cluster's members.</param>
     /// <param name="write">Writes the content: a snapshot of the store, or a list of changes.</param>
@@ -110,7 +112,7 @@ public sealed class BackupArchive : IDisposable
         {
             _target.Write(file.Path, _keys is null ? Encode : sink => _keys.Encrypt(file.Path, sink, Encode));
 
-            // The SHA-256 proves that the file holds the bytes that were written. The content is not parsed, because parsing would build a second copy of the
+            // The SHA-256 proves that the file holds the bytes that were written. Do not parse the content: that would build a second copy of the
             // leases in memory.
             Read(file, reader =>
             {
@@ -124,8 +126,8 @@ public sealed class BackupArchive : IDisposable
         }
         catch (BackupException failure)
         {
-            // Some S3 servers keep the beginning of a failed upload. Delete the partial file now. If the upload timed out, the next listing deletes the file
-            // instead.
+            // Some S3 servers keep the beginning of a failed upload. Delete the partial file now. After a timeout, postpone the deletion until the files are
+            // next listed.
             _failed.Add(file);
             if (failure.InnerException is not OperationCanceledException)
             {
@@ -151,8 +153,8 @@ public sealed class BackupArchive : IDisposable
     });
 
     /// <summary>Deletes a cluster's old backups, and the changes that only those backups need. Ignores files not named like archive files.</summary>
-    /// <param name="verified">A backup that was just verified. This backup is always kept. If this backup is missing from the target, nothing is
-    /// deleted.</param>
+    /// <param name="verified">A backup that was just verified. Pruning never deletes this backup. If this backup no longer exists, pruning deletes
+    /// nothing.</param>
     /// <param name="keep">How many verified backups to keep; at least 1.</param>
     /// <param name="afterEach">Called after each deletion.</param>
     public void Prune(ArchiveFile verified, int keep, Action afterEach) => Use(() =>
@@ -162,7 +164,7 @@ public sealed class BackupArchive : IDisposable
         int position = Array.FindIndex(good, backup => backup.Name == verified.Name);
         string oldest = position < 0 ? "" : good[Math.Clamp(good.Length - keep, 0, position)].Name;
 
-        // There may be millions of files of changes, so they are streamed.
+        // There may be millions of change files, so stream the listing.
         foreach (ArchiveFile file in backups.Where(backup => string.CompareOrdinal(backup.Name, oldest) < 0).Concat(Changes(verified.Cluster, "", oldest)))
         {
             if (file.IsVerified)
@@ -192,7 +194,7 @@ public sealed class BackupArchive : IDisposable
         return 0;
     });
 
-    /// <summary>Builds a store in memory, from the files of <see cref="BackupCatalog.Plan"/>. Skips an unreadable file of changes if other files
+    /// <summary>Builds a store in memory, from the files of <see cref="BackupCatalog.Plan"/>. Skips an unreadable change file if other files
     /// contain the same changes.</summary>
     public RestoredStore Restore(BackupCatalog catalog, RestorePoint point, Action<int> progress)
     {
@@ -223,7 +225,7 @@ public sealed class BackupArchive : IDisposable
             }
         }
 
-        // No change after the requested time was found. If the files ended at a gap, changes from before that time may be missing.
+        // No change after the requested time was found. If the archive has a gap after these files, the gap may hide changes from before the requested time.
         return point.Time is null || plan[^1].Revision == catalog.LastRevision
             ? new RestoredStore(store, last, IsNewest: true) : throw catalog.GapAfter(plan[^1].Revision);
     }
@@ -267,13 +269,14 @@ public sealed class BackupArchive : IDisposable
     {
         try
         {
-            // Keep intact files of changes. Another node may have resumed archiving where such a file ends, so deleting the file would leave a gap.
+            // Keep a change file that is intact despite the failure. Another node may already have archived the changes that follow an intact file, so deleting
+            // it would leave a gap.
             _failed.FindAll(file => !IsIntactChanges(file)).ForEach(file => _target.Delete(file.Path));
             _failed.Clear();
         }
         catch (Exception failure) when (failure is BackupException or IOException or UnauthorizedAccessException)
         {
-            // The caller reports why the write failed. The next listing retries the deletion.
+            // Ignore this error, because the caller reports the original write error. The deletion is retried when the files are next listed.
             _failed.RemoveRange(0, Math.Max(0, _failed.Count - MaxFailedFiles));
         }
     }

@@ -17,8 +17,8 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
     /// <summary>The newest revision in any file, whether or not it can be restored; 0 if there are no files.</summary>
     public long LastRevision => Backups.Concat(Changes).Select(file => file.Revision).DefaultIfEmpty().Max();
 
-    /// <summary>True if other files contain all of this file's changes. No data is lost if such a file is unreadable, for example after an interrupted upload.
-    /// A file that changes only users or settings is superseded by any later file.</summary>
+    /// <summary>True if other files contain all of this file's changes. A redundant file may be unreadable (after an interrupted upload, for example) without
+    /// any loss of data. If a file records only changes to users or settings, any later file makes it redundant.</summary>
     public bool Replaces(ArchiveFile file) => file.After is { } after && Follow(after, Changes.Where(other => other != file))
         .Any(other => other.Revision >= file.Revision && (after < file.Revision || other.Time >= file.Time));
 
@@ -38,8 +38,9 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
         return ranges;
     }
 
-    /// <summary>The files that a restore may need: one full backup, then files of changes.</summary>
-    /// <remarks>A point-in-time plan includes all files up to the next gap, because file names do not show when each change was made.</remarks>
+    /// <summary>The files that a restore may need: one full backup, then change files.</summary>
+    /// <remarks>File names do not show when each change was made, so a restore to a given time plans to read all files up to the next gap in the
+    /// archive.</remarks>
     /// <exception cref="BackupException">The restore point is before the oldest backup, or the requested revision is in a gap or was never
     /// archived.</exception>
     public IReadOnlyList<ArchiveFile> Plan(RestorePoint point)
@@ -70,8 +71,8 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
 
     internal BackupException GapAfter(long revision) => NotFound(FormattableString.Invariant($"the archived changes have a gap after revision {revision}"));
 
-    /// <summary>Returns the files of changes from the given revision up to the first gap. The result includes files that change only users or
-    /// settings.</summary>
+    /// <summary>Returns the consecutive change files that start at the given revision, and stops at the first gap. The result includes files that change only
+    /// users or settings.</summary>
     internal static IEnumerable<ArchiveFile> Follow(long revision, IEnumerable<ArchiveFile> changes)
     {
         foreach (ArchiveFile file in changes)

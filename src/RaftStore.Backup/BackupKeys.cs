@@ -7,8 +7,8 @@ namespace RaftStore.Backup;
 /// <summary>Encrypts and authenticates files with the keys of a key file. The first key encrypts; any key decrypts.</summary>
 /// <remarks>
 /// This is the STREAM construction (Hoang, Reyhanitabar, Rogaway and Vizár, 2015) over AES-256-GCM. Each file has its own key, derived with HKDF-SHA256 from
-/// the secret, a random salt and the file's path. A renamed file therefore cannot be decrypted. Each nonce holds the chunk's number and a flag for the last
-/// chunk, so a reader detects chunks that were reordered, removed or appended.
+/// the secret, a random salt and the file's path. Because its key depends on its path, a renamed file cannot be decrypted. Each nonce holds the chunk's number
+/// and a flag for the last chunk, so a reader detects chunks that were reordered, removed or appended.
 /// <code>
 /// file   8 bytes "RSBKENC1" | 32 bytes of salt | one or more chunks
 /// chunk  65,536 bytes of ciphertext, or fewer in the last chunk | 16 bytes of tag
@@ -64,7 +64,7 @@ internal sealed class BackupKeys
         {
             while (!bytes.IsEmpty)
             {
-                // A full chunk is sealed only when more bytes follow, because it might be the last.
+                // The last chunk is encrypted differently, so hold back a full chunk until more bytes arrive.
                 if (count == ChunkBytes)
                 {
                     Seal(isLast: false);
@@ -91,7 +91,7 @@ internal sealed class BackupKeys
 
     /// <summary>Opens an encrypted file. Reads from the returned file throw <see cref="FormatException"/> if the bytes fail authentication.</summary>
     /// <param name="file">The encrypted file. The caller keeps ownership of the file.</param>
-    /// <param name="id">The key's id. <see cref="Has"/> must return true for this id.</param>
+    /// <param name="id">The id of a key in the key file (see <see cref="Has"/>).</param>
     /// <exception cref="FormatException">The header or the last chunk is damaged.</exception>
     public IReadableFile Decrypt(IReadableFile file, string path, string id)
     {

@@ -15,7 +15,7 @@ internal abstract class BackupTarget : IDisposable
     /// <summary>Creates a file. The file appears only after <paramref name="write"/> has returned, and is durable when this method returns.</summary>
     public abstract void Write(string path, Action<SnapshotSink> write);
 
-    /// <summary>Opens a file. A missing file is reported as <see cref="BackupError.NotFound"/>, also by a later read.</summary>
+    /// <summary>Opens a file. If the file is missing, either this method or a later read reports <see cref="BackupError.NotFound"/>.</summary>
     public abstract IReadableFile Open(string path);
 
     /// <summary>Deletes a file, if it exists.</summary>
@@ -33,7 +33,7 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
 {
     private const string TemporarySuffix = ".partial";
 
-    /// <summary>An unfinished file that has not changed for this long was left by a node that crashed.</summary>
+    /// <summary>How long an unfinished file must stay unchanged to count as abandoned by a crashed node.</summary>
     private static readonly TimeSpan AbandonedAfter = TimeSpan.FromHours(1);
 
     public override IEnumerable<string> ListFolders() => new DirectoryInfo(root).EnumerateDirectories().Select(folder => folder.Name);

@@ -1,25 +1,25 @@
 namespace RaftStore.Backup;
 
-/// <summary>Estimates the wall-clock time of each change, for point-in-time restores. The store knows only a change's cluster time, which stands still while
+/// <summary>Estimates the wall-clock time of each change, for point-in-time restores. The store stamps changes only with cluster time, a clock that stops while
 /// there is no leader.</summary>
-/// <remarks>Within a term, cluster time differs from the wall clock by a constant offset. An entry is always observed after some delay, so the
-/// smallest observed offset is the best estimate. Estimated times are slightly late, so a restore may omit a change made just before the requested time.
-/// Thread-safe.</remarks>
+/// <remarks>Within a term, cluster time differs from the wall clock by a constant offset. Every sample of the clock offset includes some delay, so the smallest
+/// sample is the best estimate. Estimated times are slightly late, so a restore may omit a change made just before the requested time. Thread-safe.</remarks>
 public sealed class ChangeTimeEstimator
 {
-    /// <summary>The longest expected delay before an entry is observed. If the offset grows by more than this within a term, the estimator assumes that the
-    /// wall clock was set forward, and records a new offset.</summary>
+    /// <summary>The longest expected delay between the creation of a log entry and its sampling. A larger jump of the clock offset within a term is taken to
+    /// mean that the wall clock was set forward, and the new offset is recorded.</summary>
     private const long MaxDelayMs = 1000;
 
-    /// <summary>The number of offsets to keep. If a change's offset was dropped, the oldest remaining offset is used. The estimate is then late by the total
-    /// duration of the elections between the two offsets.</summary>
+    /// <summary>How many clock offsets to keep. A change that is older than all kept offsets is dated with the oldest one. Using a newer offset makes the
+    /// estimate late by the total duration of the elections in between.</summary>
     private const int MaxPeriods = 64;
 
     private readonly Lock _gate = new();
     private TermClockOffset[] _periods = [];
     private (long Revision, long ClusterTimeMs) _last = (0, -1);
 
-    /// <summary>Records the node's state, if an entry was applied since the last call. Frequent calls make the times more exact.</summary>
+    /// <summary>Samples the offset between cluster time and the wall clock, if an entry was applied since the last call. Frequent calls make the times more
+    /// exact.</summary>
     /// <param name="clusterTimeMs">Cluster time of the last applied entry.</param>
     /// <param name="nowMs">The wall clock, in milliseconds since 1970.</param>
     public void Sample(long term, long revision, long clusterTimeMs, long nowMs)
@@ -45,7 +45,7 @@ public sealed class ChangeTimeEstimator
         }
     }
 
-    /// <summary>When a change was made, in milliseconds since 1970. Needs at least one sample.</summary>
+    /// <summary>When a change was made, in milliseconds since 1970. Call <see cref="Sample"/> at least once before this method.</summary>
     public long TimeOf(long revision, long clusterTimeMs)
     {
         TermClockOffset[] periods = Volatile.Read(ref _periods);

@@ -3,8 +3,8 @@ using Amazon.Runtime;
 namespace RaftStore.Backup;
 
 /// <summary>Keeps the AWS SDK's code off the threads that serve sockets.</summary>
-/// <remarks>The server completes socket operations inline, and the SDK parses a response with blocking reads. Parsing on a socket thread would stall client
-/// connections, and could deadlock if the same thread has to receive the rest of the response.</remarks>
+/// <remarks>The server runs I/O continuations directly on its socket threads, and the SDK parses a response with blocking reads. Parsing on a socket thread
+/// would stall client connections, and could deadlock if the same thread has to receive the rest of the response.</remarks>
 internal sealed class S3HttpClientFactory : HttpClientFactory
 {
     /// <summary>The size limit of buffered responses; downloads are not buffered. A listing of 1,000 files has less than 1 MiB.</summary>
@@ -25,7 +25,7 @@ internal sealed class S3HttpClientFactory : HttpClientFactory
                 await response.Content.LoadIntoBufferAsync(MaxResponseBytes, cancellationToken);
             }
 
-            // Continues on the thread pool.
+            // Move from the socket thread to the thread pool.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             return response;
         }

@@ -15,13 +15,13 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
     /// <summary>The initial part size. An upload buffers one part in memory. S3 needs at least 5 MiB.</summary>
     private const int PartBytes = 8 << 20;
 
-    /// <summary>The part size doubles after this many parts, so that S3's limit of 10,000 parts allows nearly 500 GiB.</summary>
+    /// <summary>The number of parts after which the part size doubles. Doubling lets a file of nearly 500 GiB fit in S3's limit of 10,000 parts.</summary>
     private const int PartsPerSize = 2000;
 
     /// <summary>The bytes that one request downloads.</summary>
     private const int WindowBytes = 4 << 20;
 
-    /// <summary>The timeout of a request, including retries. Uploading an 8 MiB part in this time requires about 300 KiB/s.</summary>
+    /// <summary>The timeout of a request, including retries. To upload an 8 MiB part within this timeout, the link must carry about 300 KiB/s.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private AmazonS3Client? _client;
@@ -65,8 +65,8 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
         string region = Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION") ?? "us-east-1";
         AmazonS3Config config = new()
         {
-            // By default the SDK appends checksums to the body, and some servers store them as data. Backup files have their own checksums, so they do not need
-            // the SDK's.
+            // By default the SDK appends checksums to the body, and some servers store them as data. The SDK's checksums are unnecessary, because backup files
+            // have their own.
             RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
             ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
             MaxErrorRetry = 2,
@@ -173,7 +173,7 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
             }
             catch (BackupException)
             {
-                // The caller reports the error that interrupted the upload.
+                // Ignore a failed abort, because the caller reports the original upload error.
             }
         }
 

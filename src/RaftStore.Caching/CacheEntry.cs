@@ -54,8 +54,8 @@ internal readonly record struct CacheEntryExpiration(long AbsoluteTicks, long Sl
     /// years.</summary>
     private const long MaxLifetimeTicks = 100 * 365 * TimeSpan.TicksPerDay;
 
-    /// <summary>The margin that is added to an entry's lifetime to get its key's TTL. The margin keeps the TTL from being below the store's minimum, and lets a
-    /// last-moment read renew the entry.</summary>
+    /// <summary>The margin that is added to an entry's lifetime to get its key's TTL. With the margin, every TTL reaches the store's minimum, and a read just
+    /// before the expiry can still renew the entry.</summary>
     private const long TtlMarginTicks = TimeSpan.TicksPerSecond;
 
     public bool IsSliding => SlidingTicks > 0;
@@ -70,7 +70,7 @@ internal readonly record struct CacheEntryExpiration(long AbsoluteTicks, long Sl
             throw new ArgumentOutOfRangeException(nameof(options), options.AbsoluteExpiration, "AbsoluteExpiration must be in the future.");
         }
 
-        // A sliding expiration matters only if it is shorter than the absolute one. Drop any other sliding expiration, to make reads cheaper.
+        // A sliding expiration matters only if it is shorter than the absolute one. Drop a sliding expiration that has no effect, to make reads cheaper.
         long sliding = options.SlidingExpiration?.Ticks ?? 0;
         return new CacheEntryExpiration(
             lifetime > MaxLifetimeTicks ? long.MaxValue : nowTicks + lifetime, sliding < Math.Min(lifetime, MaxLifetimeTicks) ? sliding : 0);

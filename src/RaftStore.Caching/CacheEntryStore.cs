@@ -5,7 +5,7 @@ namespace RaftStore.Caching;
 
 /// <summary>Reads and writes entries in the store, and enforces their expiration by the reader's clock. Thread-safe.</summary>
 /// <remarks>A sliding entry keeps its deadline in a second key, so a read neither rewrites the value nor triggers a watch. Each key has a TTL. The store
-/// removes the TTL's lease when the key is overwritten or deleted.</remarks>
+/// implements a TTL as a lease, and removes the lease when the key is overwritten or deleted.</remarks>
 internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, TimeProvider clock)
 {
     public long NowTicks => clock.GetUtcNow().UtcTicks;
@@ -32,8 +32,8 @@ internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, T
         return (expiration.IsSliding ? txn.Put(deadlineKey, Sortable(nowTicks + expiration.SlidingTicks), ttl) : txn.Delete(deadlineKey)).CommitAsync();
     }
 
-    /// <param name="mustNotify">Whether to notify watches even if the entry does not exist. To trigger the watches, this method writes an empty value, which
-    /// readers ignore.</param>
+    /// <param name="mustNotify">Whether to notify watches even if the entry does not exist. For a missing entry, this method triggers the watches by writing an
+    /// empty value, which readers ignore.</param>
     public async Task DeleteAsync(string entryKey, bool mustNotify)
     {
         TxnResult result = await client.Txn().Delete(entryKey).Delete(keys.Deadline(entryKey)).CommitAsync().ConfigureAwait(false);
@@ -43,7 +43,7 @@ internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, T
         }
     }
 
-    /// <summary>Encodes a time so that the store's byte order compares it correctly.</summary>
+    /// <summary>Encodes a time as big-endian bytes, so that the store can compare times byte by byte.</summary>
     private static StoreBytes Sortable(long ticks)
     {
         byte[] bytes = new byte[sizeof(long)];
@@ -54,7 +54,7 @@ internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, T
     private CacheEntry? Decode(StoreEntry? stored) =>
         stored is not null && CacheEntry.Decode(stored.Value) is { } entry && NowTicks < entry.Expiration.AbsoluteTicks ? entry : null;
 
-    /// <summary>Moves the deadline forward, unless it has passed.</summary>
+    /// <summary>Extends a sliding entry's deadline, unless the entry has already expired.</summary>
     /// <returns>The entry to return to the reader; null for a miss.</returns>
     private async Task<StoreEntry?> SlideAsync(string entryKey, StoreEntry stored, CacheEntryExpiration expiration, CancellationToken cancellationToken)
     {

@@ -13,8 +13,8 @@ namespace RaftStore.Caching;
 /// </code></remarks>
 internal sealed class CacheKeys(string prefix)
 {
-    /// <summary>The maximum length of an unhashed key: twice HybridCache's default limit. Even at 9 bytes per encoded character, a key of this length fits in
-    /// the server's 32 KiB request line.</summary>
+    /// <summary>The maximum length of an unhashed key: twice HybridCache's default limit. The longest unhashed key fits in the server's 32 KiB request line,
+    /// even if URL encoding turns each character into 9 bytes.</summary>
     public const int MaxPlainChars = 2048;
 
     private readonly string _plainPrefix = prefix + "e/";
@@ -31,6 +31,6 @@ internal sealed class CacheKeys(string prefix)
     /// <summary>The entries whose cache keys start with this text, except the hashed ones.</summary>
     public KeyRange Range(string start) => KeyRange.Prefix(_plainPrefix + start);
 
-    /// <summary>The cache key of an entry in a <see cref="Range"/>.</summary>
+    /// <summary>Converts a store key from a <see cref="Range"/> back to its cache key.</summary>
     public string CacheKey(StoreBytes entryKey) => entryKey.ToString()[_plainPrefix.Length..];
 }

@@ -5,7 +5,7 @@ namespace RaftStore.Caching;
 
 /// <summary>The header of a value that HybridCache wrote.</summary>
 /// <param name="CreatedTicks">When the call that produced the value began, in UTC ticks.</param>
-/// <remarks>HybridCache versions this format but does not document it. A value in any other format is treated as plain bytes.
+/// <remarks>HybridCache's payload format has a version number, but is undocumented. A value in any other format is treated as plain bytes.
 /// <code>
 ///  0  03 01, then two random bytes
 ///  4  i64  the creation time, little-endian
@@ -18,7 +18,7 @@ internal sealed record HybridCachePayloadHeader(long CreatedTicks, IReadOnlyList
     /// <summary>The prefix of the keys that record tag removals. To remove a tag, HybridCache writes the current time to that tag's key.</summary>
     public const string TagKeyPrefix = "__MSFT_HCT__";
 
-    /// <summary>The tag that every value has.</summary>
+    /// <summary>The tag that implicitly matches every cached value.</summary>
     public const string WildcardTag = "*";
 
     /// <summary>Null unless HybridCache wrote these bytes for this key.</summary>
@@ -54,6 +54,6 @@ internal sealed record HybridCachePayloadHeader(long CreatedTicks, IReadOnlyList
         }
     }
 
-    /// <summary>Whether a tag removal invalidates this payload. The argument is the value of the tag's key, which holds the time of the removal.</summary>
+    /// <summary>Whether a tag removal invalidates this payload. The argument is the time of the removal, as stored under the tag's key.</summary>
     public bool IsRemovedBy(ReadOnlyMemory<byte> removal) => BinaryPrimitives.TryReadInt64LittleEndian(removal.Span, out long ticks) && CreatedTicks <= ticks;
 }

@@ -3,13 +3,13 @@ using RaftStore.Client;
 namespace RaftStore.Caching;
 
 /// <summary>Watches the cache's keys in the store, and invalidates the local copies of those that change. The watcher never writes to the store.</summary>
-/// <remarks>The watch on entries omits values, so this instance also evicts a local copy after its own write. That eviction costs one extra read, but clears
-/// any stale copy left by a concurrent read. The watch on tags includes values, so that this instance can recognize and skip its own tag removals. Replaying
-/// those removals would hide newer entries.</remarks>
+/// <remarks>The watch on entries reports only keys, so this instance cannot recognize its own writes, and evicts its local copy after them too. Evicting after
+/// a local write costs one extra read, but clears any stale copy left by a concurrent read. The watch on tags includes values, so that this instance can
+/// recognize and skip its own tag removals. If an instance replayed its own tag removal, it would also invalidate entries written since the removal.</remarks>
 internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCacheInvalidator copies, CancellationToken stopping)
 {
-    /// <summary>The delay after a watch fails. The client itself retries during outages, so the errors that remain, such as a missing permission, need an
-    /// operator.</summary>
+    /// <summary>The delay after a watch fails. The client already retries during outages, so a watch fails only on errors that an operator must fix, such as a
+    /// missing permission.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
     /// <summary>Runs until it is stopped or the client is disposed of. Never throws.</summary>
@@ -27,8 +27,8 @@ internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCacheInvali
             {
                 if (hasGap)
                 {
-                    // Changes may have been missed, so evict all copies. Eviction also handles missed tag removals, because each read from the store checks the
-                    // entry's tags.
+                    // Changes may have been missed, so evict all copies. Missed tag removals need no extra work, because an evicted entry's tags are checked
+                    // when it is read again.
                     revision = await cache.Client.GetRevisionAsync(stopping).ConfigureAwait(false);
                     await copies.InvalidateAllAsync().ConfigureAwait(false);
                     hasGap = false;

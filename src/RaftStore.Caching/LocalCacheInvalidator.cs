@@ -4,19 +4,19 @@ using Microsoft.Extensions.Caching.Memory;
 namespace RaftStore.Caching;
 
 /// <summary>Invalidates the copies that a HybridCache keeps in memory, without changing the store. Thread-safe.</summary>
-/// <remarks>A call may read a value just before an invalidation, and cache it just after. To detect this race, each invalidation raises the key's version, and
-/// a call evicts its copy if the version changed meanwhile.</remarks>
+/// <remarks>A call may read a value just before an invalidation, and cache it just after. To detect this race, each invalidation increments a version counter
+/// for the key. A cache call evicts the copy that it saved if the key's version changed during the call.</remarks>
 internal sealed class LocalCacheInvalidator(HybridCache hybrid, IMemoryCache memory, RaftStoreCache cache)
 {
-    // Keys share these version counters. If two keys share a counter, the only cost is an extra read.
+    // Version counters, indexed by the key's hash. A hash collision costs only an extra read from the store.
     private readonly long[] _versions = new long[4096];
 
     public long VersionOf(string key) => Volatile.Read(ref Version(key));
 
-    /// <summary>Evicts the local copy if the key's version has changed. Call this method after any cache call that may have saved a copy, and pass the version
-    /// from before that call.</summary>
-    /// <param name="hasFailed">Whether the call threw. After a failure the key's version is raised, because concurrent callers that share the same read may
-    /// still cache the value.</param>
+    /// <summary>Evicts the local copy if the key's version has changed. Read the version before any cache operation that may save a local copy, and pass it to
+    /// this method afterwards.</summary>
+    /// <param name="hasFailed">Whether the call threw. If the call threw, other callers that shared its read may still cache the value, so this method
+    /// increments the key's version.</param>
     public void EvictIfChanged(string key, long version, bool hasFailed)
     {
         // A long key is stored under its hash, so a watch event cannot identify it. Always evict its copy.

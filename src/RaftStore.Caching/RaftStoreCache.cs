@@ -36,8 +36,8 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
     /// <summary>Whether to notify other instances of a removal even if the store has no such entry. Other instances may still have a local copy.</summary>
     public bool NotifiesEveryRemoval { get; set; }
 
-    /// <summary>True while another instance's change is replayed in the local HybridCache. Writing a replayed change back to the store would cause an endless
-    /// loop.</summary>
+    /// <summary>True while a change made by another instance is being applied to the local HybridCache. Writing a replayed change back to the store would cause
+    /// an endless loop.</summary>
     public AsyncLocal<bool> IsReplaying { get; } = new();
 
     public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
@@ -90,7 +90,7 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
     {
         string entryKey = Keys.Entry(key);
 
-        // Wait for queued writes first. HybridCache's callers cannot await those writes, because HybridCache makes them in the background.
+        // Wait for queued writes first. HybridCache writes in the background, so its callers cannot await the writes themselves.
         await _writes.DrainAsync(entryKey, token).ConfigureAwait(false);
         try
         {
@@ -103,8 +103,8 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
         }
     }
 
-    /// <summary>Checks the entry's tags in the store. HybridCache's own check is not enough: it reads each tag only once, and does not wait for the read of the
-    /// wildcard tag.</summary>
+    /// <summary>Checks the entry's tags in the store. HybridCache's own check can miss a removal: it fetches each tag's removal time only once, and does not
+    /// wait until the wildcard tag is fetched.</summary>
     private async Task<bool> IsRemovedByTagAsync(string key, CacheEntry entry, CancellationToken token)
     {
         if (HybridCachePayloadHeader.Parse(key, entry.Value) is not { } payload)
@@ -140,7 +140,8 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
         CacheEntryExpiration expiration = CacheEntryExpiration.Of(options, nowTicks);
         byte[] entry = CacheEntry.Encode(WriterId, expiration, value);
 
-        // GetOrCreateAsync writes in the background, so its caller's next write may arrive first. Order the writes by the creation time in the payload.
+        // GetOrCreateAsync writes in the background, so its caller's next write may arrive first. Order the writes by the creation time that HybridCache stores
+        // in each value.
         long? beganTicks = mayBeHybrid ? HybridCachePayloadHeader.Parse(key, entry.AsMemory(CacheEntry.HeaderBytes))?.CreatedTicks : null;
         await EnqueueAsync("set", entryKey, () => _store.WriteAsync(entryKey, entry, expiration, nowTicks), beganTicks, token).ConfigureAwait(false);
     }

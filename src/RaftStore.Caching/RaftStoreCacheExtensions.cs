@@ -38,8 +38,8 @@ public static class RaftStoreCacheExtensions
     /// <summary>Makes another instance's <c>SetAsync</c>, <c>RemoveAsync</c> and <c>RemoveByTagAsync</c> invalidate this instance's local copies. Call this
     /// after <c>AddHybridCache</c> and <see cref="AddRaftStoreCache"/>. Only the <see cref="HybridCache"/> that has no service key is affected.</summary>
     /// <remarks>The cache starts watching the store when it is first resolved. While the store cannot be reached, local copies are served until they expire.
-    /// Afterwards, the cache catches up.</remarks>
-    /// <exception cref="InvalidOperationException">One of the two caches is not registered yet.</exception>
+    /// Once the store is reachable again, the cache catches up on missed invalidations.</remarks>
+    /// <exception cref="InvalidOperationException"><c>AddHybridCache</c> or <see cref="AddRaftStoreCache"/> has not been called yet.</exception>
     public static IServiceCollection AddRaftStoreHybridCacheInvalidation(this IServiceCollection services)
     {
         ArgumentNullException.ThrowIfNull(services);

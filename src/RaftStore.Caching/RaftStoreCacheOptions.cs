@@ -9,12 +9,12 @@ public sealed class RaftStoreCacheOptions
     /// <summary>The length limit of the key prefix, chosen so that the prefix plus the longest cache key fits in an HTTP request line.</summary>
     private const int MaxPrefixChars = 256;
 
-    /// <summary>Precedes every key in the store; 1 to 256 characters. The default is <c>cache/</c>. Instances with the same prefix share their entries. The
-    /// user needs permission to read and write keys with this prefix.</summary>
+    /// <summary>The prefix of every key that the cache stores; 1 to 256 characters. The default is <c>cache/</c>. Instances with the same prefix share their
+    /// entries. The user needs permission to read and write keys with this prefix.</summary>
     public string KeyPrefix { get; set; } = "cache/";
 
-    /// <summary>The cluster's setting <c>valueBytesMax</c>; the default is 1.5 MiB. An entry's header takes 25 of these bytes. A larger entry throws
-    /// <see cref="ArgumentException"/>, and is not sent.</summary>
+    /// <summary>The cluster's setting <c>valueBytesMax</c>; the default is 1.5 MiB. An entry's header takes 25 of these bytes. Writing an entry that exceeds
+    /// this limit throws <see cref="ArgumentException"/>, and sends nothing.</summary>
     public int MaxEntryBytes { get; set; } = 1536 * 1024;
 
     /// <summary>The service key of the <c>IRaftStoreClient</c> to use; null for the client without a key.</summary>

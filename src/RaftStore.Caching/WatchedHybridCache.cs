@@ -9,7 +9,7 @@ internal sealed class WatchedHybridCache : HybridCache, IDisposable
     private readonly HybridCache _inner;
     private readonly LocalCacheInvalidator _copies;
 
-    // The source has no timer, so it needs no disposal.
+    // This token source has no timer, so it needs no disposal.
     private readonly CancellationTokenSource _stopping = new();
 
     public WatchedHybridCache(HybridCache inner, IMemoryCache memory, RaftStoreCache cache)

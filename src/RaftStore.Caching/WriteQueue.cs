@@ -3,20 +3,20 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftStore.Caching;
 
 /// <summary>Sends the writes of each key one at a time, in order. Writes of different keys run in parallel. Thread-safe.</summary>
-/// <remarks>Every write replaces the whole entry, so a new write supersedes a queued one, and both callers get the new write's result. A key thus has at most
-/// one running and one queued write, and a caller waits at most twice the client's timeout.</remarks>
+/// <remarks>Every write replaces the whole entry, so a new write supersedes a queued one, and both callers get the new write's result. Each key has at most one
+/// running and one queued write, so a caller waits at most twice the client's timeout.</remarks>
 [SuppressMessage("Usage", "VSTHRD003", Justification = "The tasks run on the thread pool, and capture no synchronization context.")]
 internal sealed class WriteQueue(TimeProvider clock)
 {
-    /// <summary>The maximum number of keys in one generation of write times: about a second of heavy writing. A second is enough, because an outdated write
-    /// usually arrives only microseconds after the newer write.</summary>
+    /// <summary>The maximum number of keys in each dictionary of write times: about a second of heavy writing. Write times are needed only briefly, because an
+    /// out-of-order write is usually just microseconds late.</summary>
     private const int MaxRecentKeys = 10_000;
 
     private readonly object _gate = new();
     private readonly Dictionary<string, QueuedWrite> _lastWrites = [];
 
-    // The time of each key's newest write, kept in two dictionaries (generations). When the recent generation is full, it becomes the previous generation, and
-    // the older times are dropped.
+    // The time of each key's newest write, kept in two dictionaries to bound memory. When _recentTicks is full, it replaces _previousTicks, which drops the
+    // oldest times.
     private Dictionary<string, long> _recentTicks = [];
     private Dictionary<string, long> _previousTicks = [];
 
@@ -62,7 +62,7 @@ internal sealed class WriteQueue(TimeProvider clock)
 
     private bool TryRecord(string key, long? beganTicks)
     {
-        // If the newest write seems to be in the future, the clock was set back, and the times cannot be compared.
+        // A recorded write time in the future means that the clock was set back, so ignore that time.
         long now = clock.GetUtcNow().UtcTicks;
         if ((_recentTicks.TryGetValue(key, out long newest) || _previousTicks.TryGetValue(key, out newest)) && beganTicks < newest && newest <= now)
         {

@@ -21,10 +21,11 @@ internal sealed record ApiRequest
     /// <summary>Whether the request may change the store. A write is retried only if it cannot be applied twice.</summary>
     public bool IsWrite { get; init; }
 
-    /// <summary>Whether the request needs a node that has a leader. Such a request goes to the leader first.</summary>
+    /// <summary>Whether the request needs a node that has a leader. If true, the client tries the leader first.</summary>
     public bool PrefersLeader { get; init; }
 
-    /// <summary>Whether the request reads keys. Key reads go to the client's own zone first, even if <see cref="PrefersLeader"/> is set.</summary>
+    /// <summary>Whether the request reads keys. Requests that read keys go first to nodes in the client's zone, even if <see cref="PrefersLeader"/> is
+    /// set.</summary>
     public bool IsKeyRead { get; init; }
 
     /// <summary>Whether the write gets a sequence number in the client's session. A write with an <see cref="IdempotencyKey"/> does not use the
@@ -37,7 +38,7 @@ internal sealed record ApiRequest
     /// <summary>The lock that must still be held; null for none.</summary>
     public Fence? Fence { get; init; }
 
-    /// <summary>Whether the write is idempotent by itself.</summary>
+    /// <summary>Whether the write is safe to repeat even without an idempotency key.</summary>
     public bool IsRepeatable { get; init; }
 
     /// <summary>How long the node may wait before it begins to respond, in addition to the client's timeout.</summary>
@@ -61,10 +62,10 @@ internal sealed record ApiRequest
     /// <summary>A conditional header, if any.</summary>
     public (string Name, string Value)? Condition { get; init; }
 
-    /// <summary>The endpoint for a request about one specific node; null if any node may respond.</summary>
+    /// <summary>The only endpoint that may receive this request; null if any node may receive it.</summary>
     public Uri? OnlyEndpoint { get; init; }
 
-    /// <summary>The node to try last, because it has just ended this stream; null for none.</summary>
+    /// <summary>The node on which this stream just broke, which is tried last on reconnecting; null for none.</summary>
     public NodeEndpoint? Avoids { get; init; }
 
     /// <summary>Whether the caller reads the body of a 200 response as a stream.</summary>
@@ -90,7 +91,7 @@ internal sealed record ApiRequest
     public static ApiRequest Get(string target, string operation = Admin, ReadConsistency consistency = ReadConsistency.Linearizable) =>
         new() { Operation = operation, Method = HttpMethod.Get, Target = target, PrefersLeader = consistency == ReadConsistency.Linearizable };
 
-    /// <summary>A read of keys; see <see cref="IsKeyRead"/>.</summary>
+    /// <summary>Creates a request that reads keys; see <see cref="IsKeyRead"/>.</summary>
     public static ApiRequest Read(string target, string operation, ReadConsistency consistency = ReadConsistency.Linearizable) => new()
     {
         Operation = operation,

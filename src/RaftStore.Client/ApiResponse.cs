@@ -7,7 +7,8 @@ namespace RaftStore.Client;
 /// <summary>The response of one node.</summary>
 internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpResponseMessage message, byte[] body)
 {
-    /// <summary>In a response, this header holds the node's cluster id. In a request, the header holds the id of the intended cluster.</summary>
+    /// <summary>In a response, this header holds the node's cluster id. In a request, this header holds the id of the cluster that the client
+    /// expects.</summary>
     public const string ClusterHeader = "RaftStore-Cluster";
 
     private ProblemResponse? _problem;
@@ -33,11 +34,11 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     /// <summary>The error; null if the request succeeded.</summary>
     public RaftStoreErrorCode? Code => IsSuccess ? null : ErrorCodes.Of(Status, Problem.Type);
 
-    /// <summary>Whether a proxy reports that it cannot reach its node.</summary>
+    /// <summary>Whether the response comes from a proxy that cannot reach the node behind it.</summary>
     public bool IsFromFailedProxy => Status is 502 or 503 or 504 && Problem.Type is null && Header("RaftStore-Node") is null;
 
-    /// <summary>Whether the state machine produced this response. With an idempotency key, the state machine's response also settles the outcome of all earlier
-    /// attempts.</summary>
+    /// <summary>Whether the response is final, because the state machine evaluated the request. For a write with an idempotency key, a final response also
+    /// gives the outcome of all earlier attempts.</summary>
     public bool IsConclusive => IsSuccess || (Status is 404 or 409 or 410 or 412 && Problem.Type is not null && Code != RaftStoreErrorCode.SessionExpired);
 
     /// <summary>The id of the responding node's cluster; null if the node has no cluster id yet.</summary>
@@ -52,31 +53,33 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     public ProblemResponse Problem => _problem ??= ReadProblem();
 
     /// <summary>Whether this failed attempt changed the store. For a write, the error body gives the outcome. If there is no error body, a 4xx status means
-    /// "not applied". Any other status means "unknown", because the response may come from a proxy.</summary>
+    /// "not applied". A 5xx status without an error body means "unknown", because the response may come from a proxy.</summary>
     public WriteOutcome Outcome => !call.Request.IsWrite ? WriteOutcome.NotApplied : Problem.Outcome switch
     {
         _ when Code == RaftStoreErrorCode.ResultForgotten => WriteOutcome.Applied,
         "not-applied" => WriteOutcome.NotApplied,
 
-        // The server refused this attempt. The server's "unknown" outcome refers only to earlier attempts, which the client tracks itself.
+        // The server refused this attempt. The server says "unknown" only because an earlier attempt may have been applied, and the client tracks earlier
+        // attempts itself.
         "unknown" when call.OwnsKey && ((Status is 429 or 503 or 507 && !IsProxied) || Code == RaftStoreErrorCode.SessionExpired) => WriteOutcome.NotApplied,
         "unknown" => WriteOutcome.Unknown,
         _ => Status is >= 300 and < 500 ? WriteOutcome.NotApplied : WriteOutcome.Unknown,
     };
 
-    /// <summary>Whether the response passed through an HTTP proxy. A proxy such as nginx may already have sent the request to another node.</summary>
+    /// <summary>Whether the response passed through an HTTP proxy. A proxy such as nginx may have tried the request on another node before the one that
+    /// responded.</summary>
     private bool IsProxied => (Header("Server") ?? Header("Via")) is not null;
 
     public string? Header(string name) => message.Headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? values.ToString() : null;
 
-    /// <summary>A header that is a decimal number; null when it is missing or malformed.</summary>
+    /// <summary>Reads a header as a decimal number; null if the header is missing or malformed.</summary>
     public long? Number(string name, NumberStyles style = NumberStyles.None) =>
         long.TryParse(Header(name), style, CultureInfo.InvariantCulture, out long number) ? number : null;
 
     /// <summary>Reads a header as a decimal number, and throws if it is missing or malformed.</summary>
     public long Required(string name) => Number(name) ?? throw Malformed($"without the header {name}");
 
-    /// <summary>The mod revision in a strong <c>ETag</c>; null when there is none.</summary>
+    /// <summary>The key's modification revision, parsed from the <c>ETag</c> header; null if there is no strong ETag.</summary>
     public long? TaggedRevision() =>
         Header("ETag") is { Length: > 2 } tag && tag[0] == '"' && tag[^1] == '"'
         && long.TryParse(tag.AsSpan(1, tag.Length - 2), NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
@@ -115,7 +118,8 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
         Attempts = call.Attempts,
     };
 
-    /// <summary>Creates the exception for this error. An earlier attempt's unknown outcome takes precedence, unless this response is conclusive.</summary>
+    /// <summary>Creates the exception for this error. If an earlier attempt may have been applied, the exception reports an unknown outcome, unless
+    /// <see cref="IsConclusive"/> is true.</summary>
     public RaftStoreException ToException() => new(
         ErrorCodes.Of(Status, Problem.Type), call.Outcome == WriteOutcome.Unknown && !IsConclusive ? WriteOutcome.Unknown : Outcome,
         OtherCluster ?? RaftStoreException.Describe(Status, Problem.Title, Problem.Detail, Endpoint))

@@ -31,7 +31,7 @@ internal readonly struct AttemptResult
     /// <summary>Whether the client ended the attempt.</summary>
     public bool TimedOut { get; }
 
-    /// <summary>Describes the failure. Error messages put this text after the endpoint's address.</summary>
+    /// <summary>Describes the failure, as a phrase that follows the endpoint's address in an error message.</summary>
     public string Describe()
     {
         if (Response is { } response)
@@ -54,7 +54,7 @@ internal readonly struct AttemptResult
         return TimedOut ? "did not respond in time" : Error is InvalidDataException ? Error.Message : "closed the connection before it responded";
     }
 
-    /// <summary>Whether an error came before there was a connection.</summary>
+    /// <summary>Whether the error occurred before a connection was established.</summary>
     /// <param name="isCancelled">Whether the attempt was cancelled. If the attempt was not cancelled, an OperationCanceledException means that connecting timed
     /// out.</param>
     public static bool NeverConnected(Exception? error, bool isCancelled) => error is OperationCanceledException ? !isCancelled

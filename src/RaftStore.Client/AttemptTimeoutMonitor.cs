@@ -8,7 +8,7 @@ internal sealed class AttemptTimeoutMonitor
     /// <summary>The timer's period, which determines the precision of timeouts.</summary>
     public static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>An attempt or probe counts as stalled after this time. The value is far above normal write latency, and far below an election
+    /// <summary>An attempt or probe counts as stalled after this time. The threshold is much longer than a normal write, and much shorter than an election
     /// timeout.</summary>
     public static readonly TimeSpan StallTime = TimeSpan.FromMilliseconds(150);
 
@@ -39,7 +39,7 @@ internal sealed class AttemptTimeoutMonitor
     /// <summary>Whether the client is being disposed of.</summary>
     public bool IsClosing => _isClosing;
 
-    /// <summary>Whether disposal has ended this call.</summary>
+    /// <summary>Whether this call was cancelled because the client is being disposed of.</summary>
     public bool HasEnded(ClientCall call) => _isClosing && (!call.Request.IsCleanup || Volatile.Read(ref _isClosed));
 
     /// <summary>Begins an attempt. If the client's disposal has ended the call, the returned attempt is already cancelled.</summary>
@@ -69,7 +69,7 @@ internal sealed class AttemptTimeoutMonitor
         }
     }
 
-    /// <summary>Schedules probes of all nodes, without waiting for an attempt to stall.</summary>
+    /// <summary>Starts probing all nodes, even if no request has stalled yet.</summary>
     public void Suspect()
     {
         lock (_running)
@@ -125,7 +125,7 @@ internal sealed class AttemptTimeoutMonitor
 
     /// <summary>Cancels the attempts that have timed out or should move to another node.</summary>
     /// <param name="streaming">The set to which this method adds each node that is serving a stream or a lock wait.</param>
-    /// <returns>Whether an attempt is stalled, or a failure or a change of leader happened recently.</returns>
+    /// <returns>True if an attempt is stalled, or if a node recently failed or the leader recently changed.</returns>
     private bool Inspect(TimeSpan now, HashSet<NodeEndpoint> streaming)
     {
         lock (_running)
@@ -142,7 +142,7 @@ internal sealed class AttemptTimeoutMonitor
                 isStalled |= isOld && !IsOpenEnded(attempt);
                 if (!attempt.IsCancellationRequested && (now >= attempt.Limit || (isOld && (attempt.IsMoved = ShouldMove(attempt)))))
                 {
-                    // The callbacks run on the thread pool, not under this lock.
+                    // CancelAsync runs the cancellation callbacks on the thread pool, not under this lock.
                     _ = attempt.CancelAsync();
                 }
             }

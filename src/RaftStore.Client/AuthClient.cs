@@ -26,7 +26,7 @@ public sealed class AuthClient
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, Target + "/login").WithJson(new(user, password), ApiJson.Default.LoginRequest);
 
-        // A second login does no harm. Disposal may need a login to release its locks.
+        // A second login does no harm. While the client is being disposed of, it may need to log in to release its locks.
         call = call with { IsAnonymous = true, IsRepeatable = true, IsCleanup = true };
         ApiResponse response = await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false);
         NewTokenResponse login = response.Read(ApiJson.Default.NewTokenResponse);
@@ -40,7 +40,7 @@ public sealed class AuthClient
     /// <summary>Creates a user, or changes one.</summary>
     /// <param name="password">Null to keep the current password. A user without a password needs a client certificate with their name.</param>
     /// <param name="roles">Null to keep the current roles.</param>
-    /// <param name="condition">Optionally requires that the user exists, or that the user does not exist.</param>
+    /// <param name="condition">An optional precondition: the user must already exist, or must not exist yet.</param>
     /// <exception cref="RaftStoreException">Status 412: the user exists. Status 404: the user does not exist.</exception>
     public Task PutUserAsync(
         string name, string? password, IReadOnlyList<string>? roles, WriteCondition condition = default, CancellationToken cancellationToken = default)

@@ -17,7 +17,7 @@ internal sealed class CallAttempt : CancellationTokenSource
 
     public ClientCall Call { get; }
 
-    /// <summary>The node to monitor during this attempt; null for a wait, a probe or a request that targets a specific node.</summary>
+    /// <summary>The node to monitor during this attempt; null for a wait between attempts, a probe or a request that targets a specific node.</summary>
     public NodeEndpoint? Node { get; }
 
     public TimeSpan StartedAt { get; init; }

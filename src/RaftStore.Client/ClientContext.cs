@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace RaftStore.Client;
 
-/// <summary>What all parts of one client share: the options, the clock and the log.</summary>
+/// <summary>The options, clock and logger that all parts of one client share.</summary>
 internal sealed class ClientContext(RaftStoreClientOptions options)
 {
     private readonly long _origin = options.TimeProvider.GetTimestamp();
@@ -26,7 +26,7 @@ internal sealed class ClientContext(RaftStoreClientOptions options)
         return options.TimeProvider.CreateTimer(static state => ((Action)state!)(), callback, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Runs the user's code, and logs its exception.</summary>
+    /// <summary>Runs an application's callback, and logs any exception that it throws.</summary>
     public void RunCallback(string source, Action callback)
     {
         try

@@ -5,7 +5,8 @@ namespace RaftStore.Client;
 /// <remarks>Thread-safe.</remarks>
 internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transport, EndpointSet endpoints, AttemptTimeoutMonitor monitor)
 {
-    /// <summary>How long to wait for the other endpoints once one has responded. Limits the delay that a hanging node adds to the first request.</summary>
+    /// <summary>How long to wait for the other endpoints once one has responded. This timeout keeps a hung node from delaying the first request for
+    /// long.</summary>
     private static readonly TimeSpan TimeoutAfterFirst = TimeSpan.FromMilliseconds(500);
 
     private readonly object _gate = new();
@@ -30,7 +31,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
     public bool IsVerified => _isVerified;
 
     /// <summary>Waits until the cluster id is verified, or until it is clear that no node responds.</summary>
-    /// <exception cref="RaftStoreException">The endpoints belong to more than one cluster, or may do so; nothing was sent.</exception>
+    /// <exception cref="RaftStoreException">The endpoints belong, or may belong, to more than one cluster. The request was not sent.</exception>
     public async Task VerifyAsync(ClientCall call, CancellationToken cancellationToken)
     {
         bool isAmbiguous = false;
@@ -115,8 +116,8 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         return allowed;
     }
 
-    /// <summary>Throws if at least half of the endpoints are both unreachable and missing from the member list. In that case, the nodes that responded probably
-    /// belong to a different cluster than the user intended.</summary>
+    /// <summary>Throws if the nodes that responded probably belong to the wrong cluster. The cluster counts as wrong if at least half of the endpoints are
+    /// unreachable and are not among its members.</summary>
     private async Task<ClusterIdVerdict> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id, string? authorization)
     {
         using CancellationTokenSource limit = new(context.Options.ConnectTimeout, context.Options.TimeProvider);
@@ -130,7 +131,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         HashSet<string> members = [.. cluster.Members.Select(member => AddressOf(member.Client)).OfType<string>()];
         Uri[] nonMembers = [.. silent.Where(endpoint => !members.Contains(AddressOf(endpoint)))];
 
-        // Skip the check if the endpoints differ from the addresses in the member list, as they do behind a proxy.
+        // Behind a proxy, even the responding endpoints are not in the member list, so skip the check.
         if (nonMembers.Length * 2 < _seeds.Length || !responding.All(endpoint => members.Contains(AddressOf(endpoint))))
         {
             return ClusterIdVerdict.All;

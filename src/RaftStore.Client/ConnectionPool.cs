@@ -5,8 +5,8 @@ namespace RaftStore.Client;
 /// <summary>One HTTP handler, and the number of watches and lock waits that use it.</summary>
 internal sealed class ConnectionPool : IDisposable
 {
-    /// <summary>The limit of long-running requests per pool. A node accepts at most 448 of them per connection, and the HTTP handler does not open a second
-    /// connection at that point. This limit must therefore stay below 448.</summary>
+    /// <summary>The limit of long-running requests per pool. A node accepts at most 448 long-running requests per connection. The HTTP handler does not open a
+    /// second connection when a node's limit is reached, so this constant must stay below 448.</summary>
     private const int MaxLongRunning = 256;
 
     private int _longRunning;
@@ -30,7 +30,7 @@ internal sealed class ConnectionPool : IDisposable
             KeepAlivePingDelay = TimeSpan.FromSeconds(1),
             KeepAlivePingTimeout = TimeSpan.FromSeconds(2),
 
-            // Disable the handler's spans, which would expose keys and trace every probe. HttpTransport sends the trace context itself.
+            // Disable the handler's spans, which would expose keys and trace every probe. HttpTransport adds the trace headers to each request.
             ActivityHeadersPropagator = null,
         };
         handler.SslOptions = options.Tls ?? handler.SslOptions;

@@ -21,7 +21,7 @@ internal sealed class EndpointSet(ClientContext context)
     /// <summary>Raised when a node fails, or reports another leader or term than before.</summary>
     public event Action? Disturbed;
 
-    /// <summary>The user's endpoints, then the advertised ones. The array is replaced, never changed.</summary>
+    /// <summary>The configured endpoints, followed by the addresses that the members advertise. The array is replaced, never changed.</summary>
     public NodeEndpoint[] All { get; private set; } = [.. context.Options.Endpoints.Distinct().Select(address => new NodeEndpoint(address, isSeed: true))];
 
     public ZoneAwareNodeSelector Nearby { get; } = new(context);
@@ -36,8 +36,8 @@ internal sealed class EndpointSet(ClientContext context)
 
     public bool HasHealthyNode { get; private set; } = true;
 
-    /// <summary>Chooses the node to try first. A read of keys prefers a nearby node. The next choice is the leader or, if no leader is known, the last node
-    /// that served a request. Stale reads rotate among the nodes.</summary>
+    /// <summary>Chooses the node to try first. A read of keys prefers a nearby node. Other requests that need a leader go to the leader or, if none is known,
+    /// to the node that last served a request. Stale reads rotate among the nodes.</summary>
     public NodeEndpoint First(ApiRequest request)
     {
         if (Nearby.Take(request, request.Avoids) is { } nearby)
@@ -69,12 +69,13 @@ internal sealed class EndpointSet(ClientContext context)
         return fallback ?? all[0];
     }
 
-    /// <summary>Whether a request may go to a node. If every breaker is open, all verified nodes are tried.</summary>
+    /// <summary>Whether a request may go to a node. If all circuit breakers are open, the client may try any configured endpoint, and any endpoint that has
+    /// ever responded.</summary>
     public bool IsUsable(NodeEndpoint node, ApiRequest request) =>
         HasHealthyNode ? node.IsHealthy || (node.IsReachable && !request.PrefersLeader) : node.IsVerified;
 
-    /// <summary>Finds the best node for a retry: another nearby node, or else the leader. Returns that node's index in <paramref name="nodes"/>, or -1 if there
-    /// is none.</summary>
+    /// <summary>Finds the best node for a retry: another nearby node, or else the leader. Returns the chosen node's index in <paramref name="nodes"/>, or -1 if
+    /// there is none.</summary>
     public int IndexOfBest(NodeEndpoint[] nodes, ClientCall call) => Array.IndexOf(nodes, Nearby.Take(call.Request, call.Node) ?? _leader);
 
     /// <summary>Closes a node's circuit breaker, and records which leader the node reported.</summary>
@@ -115,11 +116,12 @@ internal sealed class EndpointSet(ClientContext context)
     /// <summary>Makes later requests start at this node while no leader is known.</summary>
     public void Served(NodeEndpoint node) => (_lastGood, node.AvoidedUntil) = (node, TimeSpan.Zero);
 
-    /// <summary>Makes later requests try other nodes first for a while. A node that timed out may still respond to probes, but not to requests.</summary>
+    /// <summary>Records a timeout, so that requests prefer other nodes for a while. A node that timed out may still respond to probes, but not to
+    /// requests.</summary>
     public void TimedOut(NodeEndpoint node) => node.AvoidedUntil = context.Now + AvoidanceTime;
 
     /// <summary>Opens a node's breaker.</summary>
-    /// <param name="reason">What the node did. The log message puts this text after the node's address.</param>
+    /// <param name="reason">How the node failed, as a phrase that follows the node's address in the log message.</param>
     public void Failed(NodeEndpoint node, string reason)
     {
         lock (_gate)
@@ -162,7 +164,7 @@ internal sealed class EndpointSet(ClientContext context)
         }
     }
 
-    /// <summary>Recomputes the leader, the nodes' health and the connection state from the reachable nodes' reports. The highest term wins.</summary>
+    /// <summary>Uses the reports of the reachable nodes to update the leader, each node's health and the connection state. The highest term wins.</summary>
     private void Reassess()
     {
         NodeEndpoint[] reachable = [.. All.Where(node => node.IsReachable)];
@@ -173,8 +175,8 @@ internal sealed class EndpointSet(ClientContext context)
             node.IsHealthy = node.IsReachable && (leader is null || node.Report.Term == 0 || (node.Report.Leader is not null && node.Report.Term >= term));
         }
 
-        // A load balancer's endpoint reports the name of whichever node responded last. Advertised addresses are more reliable, and are listed last, so search
-        // from the end.
+        // A load balancer's endpoint reports the name of whichever node responded last. Advertised addresses are more reliable and come last in the list, so
+        // search from the end.
         _leader = leader is null ? null : reachable.LastOrDefault(node => node.IsHealthy && node.Report.Name == leader);
         Nearby.Reassess(All);
         LeaderTerm = leader is null ? LeaderTerm : term;

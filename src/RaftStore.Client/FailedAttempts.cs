@@ -18,7 +18,7 @@ internal sealed class FailedAttempts
     /// less than a second.</summary>
     public TimeSpan? RetryAfterThisRound { get; private set; }
 
-    /// <summary>The longest time that a node took to refuse the request; null before the first refusal.</summary>
+    /// <summary>The latency of the slowest error response; null before the first one.</summary>
     public TimeSpan? SlowestRefusal { get; private set; }
 
     public void BeginRound()
@@ -48,7 +48,8 @@ internal sealed class FailedAttempts
         }
     }
 
-    /// <summary>Creates the exception for a call that will not be retried. The outcome is "not applied", unless a write attempt may have succeeded.</summary>
+    /// <summary>Creates the exception for a call that will not be retried. The exception reports the outcome "not applied", unless an attempt to write may have
+    /// succeeded.</summary>
     public RaftStoreException GiveUp(ClientCall call)
     {
         if (call.Outcome == WriteOutcome.NotApplied && _lastResponse is { } response)
@@ -65,6 +66,6 @@ internal sealed class FailedAttempts
         return new RaftStoreException(code, call.Outcome, detail, _last.Error) { Detail = detail, Endpoint = _lastEndpoint, Attempts = call.Attempts };
     }
 
-    /// <summary>The endpoint's host and port. Even a default port is shown, because the caller may have forgotten to specify the port.</summary>
+    /// <summary>The endpoint's host and port. The port is shown even if it is the scheme's default, to help a user who forgot to specify one.</summary>
     private static string NameOf(Uri endpoint) => endpoint.IsDefaultPort ? $"{endpoint.Host}:{endpoint.Port}" : endpoint.Authority;
 }

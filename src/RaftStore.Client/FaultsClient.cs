@@ -16,7 +16,7 @@ public sealed class FaultsClient
         SendAsync(new ApiRequest { Method = HttpMethod.Get, Target = FaultsTarget, OnlyEndpoint = node }, cancellationToken);
 
     /// <summary>Changes the faults of a node.</summary>
-    /// <returns>All faults of that node.</returns>
+    /// <returns>All faults that are now active on the node.</returns>
     public Task<NodeFaults> ChangeAsync(Uri node, FaultChange change, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(change);
@@ -54,7 +54,7 @@ public sealed class FaultChange
     /// <summary>The delay of the messages that <c>To</c> and <c>From</c> select, in milliseconds; at most 60,000.</summary>
     public int DelayMs { get; init; }
 
-    /// <summary>The node closes its connections with these members, once. Both sides then reconnect.</summary>
+    /// <summary>The members from which the node disconnects once. Both sides then reconnect.</summary>
     public IReadOnlyList<string> Reset { get; init; } = [];
 
     /// <summary>How long each write to the log is delayed, in milliseconds; at most 600,000.</summary>

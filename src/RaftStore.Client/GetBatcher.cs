@@ -7,7 +7,7 @@ namespace RaftStore.Client;
 /// <param name="send">Sends one get, with a time limit.</param>
 internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Func<StoreBytes, TimeSpan, CancellationToken, Task<StoreEntry?>> send)
 {
-    /// <summary>The number of requests in flight at which further gets are queued.</summary>
+    /// <summary>The maximum number of requests in flight before further gets are queued.</summary>
     private const int MaxInFlight = 2;
 
     /// <summary>The server's limit of operations in a transaction.</summary>
@@ -20,7 +20,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
     /// faster.</summary>
     private const int MaxResponseBytes = 2 * MaxKeys * MaxItemBytes;
 
-    /// <summary>How long batching is paused after a long value or a failed batch.</summary>
+    /// <summary>How long batching is paused after a get returns a large value, or after a batch fails.</summary>
     private static readonly TimeSpan PauseTime = TimeSpan.FromSeconds(5);
 
     private readonly object _gate = new();
@@ -57,7 +57,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
 
     private TimeSpan Left(TimeSpan startedAt) => context.Options.Timeout - (context.Now - startedAt);
 
-    /// <returns>Null if the get is sent by itself.</returns>
+    /// <returns>The queued get; null if the get must be sent separately.</returns>
     private Waiter? Enter(StoreBytes key, TimeSpan now, out bool hasSlot)
     {
         lock (_gate)
@@ -69,7 +69,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
                 return null;
             }
 
-            // Bypass the queue if the key is unsuitable, the queue is full, batching is paused, or the requests in flight have stalled.
+            // Bypass the queue if the key is empty or too long, the queue is full, batching is paused, or the requests in flight have stalled.
             if (key.Length is 0 or > MaxItemBytes || _queue.Count == MaxKeys || now < _pausedUntil || now - _sentAt > AttemptTimeoutMonitor.StallTime)
             {
                 return null;
@@ -80,7 +80,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         }
     }
 
-    /// <summary>Hands a finished request's slot to the queued gets, or frees the slot if none are queued.</summary>
+    /// <summary>Called when a request finishes: takes the queued gets as the next request, or lowers the in-flight count if none are queued.</summary>
     /// <returns>The gets to send now; null if there are none.</returns>
     private List<Waiter>? Leave(bool pauses)
     {

@@ -16,7 +16,7 @@ internal static class HeaderValueValidator
             throw new ArgumentException($"IdempotencyKey must have 1 to {MaxKeyLength} visible ASCII characters and no space.");
         }
 
-        // The server would interpret a key of the form NUMBER.NUMBER as a write in a session, so replace the dot.
+        // The server reads a key of the form NUMBER.NUMBER as a session id and a sequence number, so replace the dot.
         return key?.Split('.') is [{ Length: > 0 } left, { Length: > 0 } right] && (left + right).All(char.IsAsciiDigit) ? $"{left}~{right}" : key;
     }
 }

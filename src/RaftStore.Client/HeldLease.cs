@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>A lease that this process renews: a plain lease, or a claim on a lock. Local expiry applies only after <see cref="TryActivateAsync"/>. Before
-/// activation, no caller relies on the lease, so only the server decides when the lease ends.</summary>
+/// <summary>A lease that this process renews: a plain lease, or a claim on a lock. The client tracks the lease's expiry by its own clock only after
+/// <see cref="TryActivateAsync"/>. Until the lease is handed to a caller, only the server decides when it ends.</summary>
 /// <remarks>Thread-safe. The TTL is counted from when a renewal was sent, because the server cannot have applied the renewal earlier.</remarks>
 internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
 {
@@ -58,7 +58,7 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
         }
     }
 
-    /// <summary>The time until the lease is lost. Before the lease is activated, this time is unlimited.</summary>
+    /// <summary>The time until the lease is lost. The remaining time is unlimited until <see cref="TryActivateAsync"/> succeeds.</summary>
     public TimeSpan Remaining
     {
         get
@@ -70,7 +70,8 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
         }
     }
 
-    /// <summary>Prepares the lease for its holder. Renews the lease first if less than half of its TTL is left.</summary>
+    /// <summary>Starts tracking the lease's expiry, before the lease is handed to the caller. Renews the lease first if less than half of its TTL is
+    /// left.</summary>
     /// <returns>False if the lease has ended.</returns>
     public async ValueTask<bool> TryActivateAsync(CancellationToken caller)
     {
@@ -93,8 +94,8 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
         }
     }
 
-    /// <summary>Stops renewing, and cancels <see cref="Lost"/> on a new thread. On their own thread, the callbacks can block, and they run even if the thread
-    /// pool is starved.</summary>
+    /// <summary>Stops renewing, and cancels <see cref="Lost"/> on a new thread. A dedicated thread lets the cancellation callbacks block, and runs them even if
+    /// the thread pool is starved.</summary>
     public void Lose(string reason)
     {
         if (TryEnd(out bool wasActive))
@@ -198,7 +199,7 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
         }
         catch (Exception e)
         {
-            // Retry even after a refusal, because the credentials or permissions may be fixed before the lease expires.
+            // Retry even if the server refused the renewal, because the credentials or permissions may be fixed before the lease expires.
             pause = ClientContext.Min(ClientContext.Max(_ttl / 20, MinInterval), FailoverTime);
             ClientLog.BackgroundFailed(_context.Log, "keepalive", e);
         }

@@ -9,8 +9,8 @@ namespace RaftStore.Client;
 /// <remarks>Thread-safe. Short requests use HTTP/1.1, which costs less CPU time. Watches, lock waits and renewals share HTTP/2 connections.</remarks>
 internal sealed class HttpTransport : IDisposable
 {
-    /// <summary>Short requests wait for a connection if this many connections to the node are in use. Renewals and probes use other pools, so they are not
-    /// delayed.</summary>
+    /// <summary>Short requests wait for a connection if this many connections to the node are in use. Lease renewals and probes have separate connection pools,
+    /// so this limit does not delay them.</summary>
     private const int MaxConnectionsPerNode = 256;
 
     private static readonly UriCreationOptions AsWritten = new() { DangerousDisablePathAndQueryCanonicalization = true };
@@ -47,7 +47,7 @@ internal sealed class HttpTransport : IDisposable
         }
     }
 
-    /// <summary>Sends the request once, and ends the attempt unless the response is a stream. Errors are returned, not thrown.</summary>
+    /// <summary>Sends the request once. The attempt ends when this method returns, unless the response is a stream. Errors are returned, not thrown.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<AttemptResult> SendAsync(NodeEndpoint node, CallAttempt attempt)
     {
@@ -197,14 +197,14 @@ internal sealed class HttpTransport : IDisposable
 }
 
 /// <summary>The body of one write attempt. This class tracks whether sending has started, because an unsent write is safe to retry.</summary>
-/// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/> over HTTP/1.1, both covered by tests. The handler buffers the headers until
-/// the content is serialized, so nothing is sent while <see cref="Began"/> is false. If a pooled connection is dead, the handler resends a request only if the
-/// request has no content. A DELETE is given empty content so that the handler never resends it.</remarks>
+/// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/> over HTTP/1.1, both covered by tests. Nothing is sent while
+/// <see cref="Began"/> is false, because the handler buffers the headers until the content is serialized. The handler automatically resends a request after a
+/// pooled connection fails, but only if the request has no content. A DELETE is given empty content so that the handler never resends it.</remarks>
 internal sealed class SendTrackingContent(ReadOnlyMemory<byte> body) : HttpContent
 {
     private volatile bool _began;
 
-    /// <summary>Whether bytes of the request may have left this machine.</summary>
+    /// <summary>True if any part of the request may have been sent.</summary>
     public bool Began => _began;
 
     protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>

@@ -1,8 +1,8 @@
 namespace RaftStore.Client;
 
-/// <summary>A handle whose lease can be left to expire, because the work that it protects may still be running.</summary>
+/// <summary>A handle that can let its lease expire instead of revoking it. Abandon a handle if the work that it protects may still be running.</summary>
 internal interface IAbandonableHandle
 {
-    /// <summary>Stops renewing, and cancels <c>Lost</c>. The lease is never revoked, not even when the handle or the client is disposed of.</summary>
+    /// <summary>Stops renewing, and cancels <c>Lost</c>. After this call, disposing of the handle or the client no longer revokes the lease.</summary>
     void Abandon();
 }

@@ -1,12 +1,12 @@
 namespace RaftStore.Client;
 
-/// <summary>Leader elections. The leader holds the lock with the election's name, and publishes a value in the key with that name, as <c>kvctl elect</c>
-/// does.</summary>
+/// <summary>Leader elections. An election uses a lock and a key, both named after the election. The leader holds the lock and publishes a value in the key, as
+/// <c>kvctl elect</c> does.</summary>
 public interface IElectionClient
 {
-    /// <summary>Waits until this process is the leader, also through outages. Candidates are elected in order.</summary>
+    /// <summary>Waits until this process is the leader. The wait continues during cluster outages. Candidates are elected in order.</summary>
     /// <param name="name">The election's name.</param>
-    /// <param name="value">What observers see, such as this process's address.</param>
+    /// <param name="value">The value to publish once elected, such as this process's address.</param>
     /// <param name="options">The TTL and the label; null for the defaults.</param>
     /// <param name="cancellationToken">Cancels the wait, not the leadership.</param>
     Task<ILeadership> CampaignAsync(string name, StoreBytes value, LockOptions? options = null, CancellationToken cancellationToken = default);

@@ -21,7 +21,7 @@ public interface ILeaseClient
     Task<LeaseStatus?> KeepAliveAsync(long id, CancellationToken cancellationToken = default);
 
     /// <summary>Reads one lease.</summary>
-    /// <returns>Null if it does not exist.</returns>
+    /// <returns>Null if the lease does not exist.</returns>
     Task<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default);
 
     /// <summary>Reads all leases, in the order of their ids. The list includes the leases of locks, client sessions and keys with a TTL.</summary>
@@ -39,7 +39,7 @@ public interface ILeaseHandle : IAsyncDisposable
     long Id { get; }
 
     /// <summary>Cancelled shortly before the lease would expire, and when the handle or the client is disposed of. If somebody else revokes the lease, the
-    /// token is cancelled at the next renewal.</summary>
+    /// cancellation happens when the client next tries to renew the lease.</summary>
     CancellationToken Lost { get; }
 }
 
@@ -48,7 +48,7 @@ public interface ILeaseHandle : IAsyncDisposable
 /// <param name="Ttl">How long the lease lives after each renewal.</param>
 public sealed record LeaseStatus(long Id, TimeSpan Ttl)
 {
-    /// <summary>The remaining time to live, which may be up to a second too high; null unless the lease was read.</summary>
+    /// <summary>The remaining time to live, overestimated by up to a second. Null unless this status comes from reading the lease.</summary>
     public TimeSpan? Remaining { get; init; }
 
     /// <summary>The lease's keys, in byte order; null unless they were requested.</summary>

@@ -7,7 +7,8 @@ public interface ILockClient
 {
     /// <summary>Acquires a lock, and holds it until the result is disposed of. A call that is cancelled or times out leaves the lock's queue.</summary>
     /// <param name="name">The lock's name.</param>
-    /// <param name="wait">How long to wait for the lock, also through outages. Zero does not wait; <see cref="Timeout.InfiniteTimeSpan"/> has no limit.</param>
+    /// <param name="wait">How long to wait for the lock, even if the cluster is down. Zero does not wait; <see cref="Timeout.InfiniteTimeSpan"/> has no
+    /// limit.</param>
     /// <param name="options">The TTL and the label; null for the defaults.</param>
     /// <param name="cancellationToken">Cancels the wait, not the lock.</param>
     /// <returns>Null if the lock was not granted before the wait ended.</returns>
@@ -18,25 +19,26 @@ public interface ILockClient
 /// <summary>A lock that this process holds and renews. Disposing of the handle releases the lock. Disposal is idempotent, and never throws.</summary>
 public interface ILockHandle : IAsyncDisposable
 {
-    /// <summary>The fencing token. Send the token with every write that the lock protects. Without the token, this process could still write after a long
-    /// pause, when somebody else already holds the lock.</summary>
+    /// <summary>The fencing token. Send the token with every write that the lock protects. The token stops a paused process from writing after somebody else
+    /// has acquired the lock.</summary>
     Fence Fence { get; }
 
     /// <summary>The id of the lock's lease. Keys attached to this lease are deleted when the lock is released or expires.</summary>
     long Lease { get; }
 
-    /// <summary>Cancelled shortly before the lock would expire, or when the handle or the client is disposed of. The token is cancelled before anybody else can
-    /// get the lock, unless the lock's lease is revoked. After a revocation, the token is cancelled only at the next renewal.</summary>
+    /// <summary>Cancelled shortly before the lock would expire, or when the handle or the client is disposed of. Unless the lease is revoked, this token is
+    /// cancelled before anybody else can get the lock. If the lock's lease is revoked, the client notices only when it next tries to renew the lease.</summary>
     CancellationToken Lost { get; }
 }
 
 /// <summary>Options of a lock or an election.</summary>
 public sealed class LockOptions
 {
-    /// <summary>How long the lock outlives a dead holder; at least a second. The default is 10 seconds. With the server's default timeouts, a TTL of 3 seconds
-    /// or more lets the lock survive a failover of the cluster's leader.</summary>
+    /// <summary>How long the lock stays held after its holder dies; at least a second. The default is 10 seconds. With the server's default timeouts, a TTL of
+    /// 3 seconds or more lets the lock survive a failover of the cluster's leader.</summary>
     public TimeSpan Ttl { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>A label that operators see, such as a host name; at most 900 bytes of UTF-8. Two callers with the same label exclude each other.</summary>
+    /// <summary>A label that operators see, such as a host name; at most 900 bytes of UTF-8. Two callers cannot hold the lock at the same time, even if they
+    /// use the same label.</summary>
     public string? Owner { get; init; }
 }

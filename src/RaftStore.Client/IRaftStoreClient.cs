@@ -4,8 +4,8 @@ namespace RaftStore.Client;
 /// <c>ListAsync</c> and <c>FollowAsync</c> on top of these members.</summary>
 /// <remarks>Thread-safe; create one client and share it. A call is retried on other nodes until <see cref="RaftStoreClientOptions.Timeout"/>, and a retried
 /// write takes effect once. A failed call throws <see cref="RaftStoreException"/>, <see cref="RaftStoreCanceledException"/> or
-/// <see cref="RaftStoreDisposedException"/>. Each of these exceptions says whether a write may have been applied. Disposing of the client releases its locks
-/// and leases.</remarks>
+/// <see cref="RaftStoreDisposedException"/>. Every <see cref="IRaftStoreFailure"/> exception says whether a write may have been applied. Disposing of the
+/// client releases its locks and leases.</remarks>
 public interface IRaftStoreClient : IAsyncDisposable, IDisposable
 {
     /// <summary>Raised when <see cref="State"/> changes. Handlers run on the thread pool, one event at a time. Their exceptions are logged.</summary>
@@ -52,8 +52,9 @@ public interface IRaftStoreClient : IAsyncDisposable, IDisposable
 
     /// <summary>Returns every change to a range once and in order, until the caller stops. If a node fails, the watch continues on another node without
     /// missing a change. While no node responds, the watch waits (see <see cref="WatchOptions.MaxOutage"/>) and <see cref="StateChanged"/> is raised.</summary>
-    /// <remarks>The watch begins when this method is called, not when it is enumerated: it reports every later write of this client. To be sure of seeing other
-    /// clients' writes too, list the range and set <see cref="WatchOptions.FromRevision"/>, or use <c>FollowAsync</c>.</remarks>
+    /// <remarks>The watch begins when this method is called, not when its result is enumerated. The watch is guaranteed to report every write that this client
+    /// makes after the call. To avoid missing a write by another client, list the range and set <see cref="WatchOptions.FromRevision"/>, or use
+    /// <c>FollowAsync</c>.</remarks>
     /// <exception cref="RaftStoreException">The watch could not be started, or the next changes have been compacted
     /// (<see cref="RaftStoreErrorCode.Compacted"/>).</exception>
     IAsyncEnumerable<WatchUpdate> WatchAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default);
@@ -68,7 +69,7 @@ public enum RaftStoreConnectionState
     /// <summary>No node has responded or failed yet. The client connects at its first call.</summary>
     Connecting,
 
-    /// <summary>A node responds and knows a leader.</summary>
+    /// <summary>At least one node is reachable and knows which node is the leader.</summary>
     Connected,
 
     /// <summary>Nodes respond, but none knows a leader. Only stale reads succeed.</summary>

@@ -32,7 +32,7 @@ internal static class KeyEncoding
             ? ("", PercentEncode(bytes))
             : ("64", ToBase64Url(bytes));
 
-    /// <summary>Whether this key reaches the server unchanged in the plain form.</summary>
+    /// <summary>True if no proxy would alter this key in a URL, so that the key needs no base64url encoding.</summary>
     public static bool IsPlain(ReadOnlySpan<byte> key)
     {
         if (!Utf8.IsValid(key))
@@ -61,7 +61,8 @@ internal static class KeyEncoding
         return true;
     }
 
-    /// <summary>Allows the trailing slash that most prefixes have. A trailing slash is safe in a query string, because proxies normalize only paths.</summary>
+    /// <summary>Like <see cref="IsPlain"/>, but for bytes that end with a slash, as most prefixes do. A trailing slash is safe in a query string, because
+    /// proxies normalize only paths.</summary>
     private static bool IsPlainButForATrailingSlash(ReadOnlySpan<byte> bytes) =>
         bytes.Length > 1 && bytes[^1] == (byte)'/' && IsPlain(bytes[..^1]);
 

@@ -2,13 +2,13 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Client;
 
-/// <summary>Runs the read-modify-write loops of one client. Updates of the same key are queued, so they conflict only with other clients. After a conflict, an
-/// update is retried at once, because a backoff would give the winning client a head start.</summary>
+/// <summary>Runs the read-modify-write loops of one client. This client's updates of the same key run one at a time, so they do not conflict with each other.
+/// After a conflict with another client, an update is retried at once, because a backoff would let the other client win again.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class KeyUpdater
 {
-    /// <summary>The longest time that an update stays queued. During an outage, an update would otherwise have to wait until all earlier updates had
-    /// failed.</summary>
+    /// <summary>The longest time that an update stays queued. Without this time limit, an update during an outage would wait for every earlier update to
+    /// fail.</summary>
     private static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(10);
 
     private static readonly ConditionalWeakTable<IRaftStoreClient, KeyUpdater> OfClient = [];

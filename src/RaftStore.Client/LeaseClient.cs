@@ -9,8 +9,8 @@ internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper) : IL
     public static ApiRequest KeepAlive(long id) =>
         new() { Operation = "keepalive", Method = HttpMethod.Post, Target = $"{Target(id)}/keepalive", PrefersLeader = true, IsMultiplexed = true };
 
-    /// <summary>Revokes a lease whose id the cluster chose. The cluster never reuses an id that it chose, so the request can be repeated without a
-    /// session.</summary>
+    /// <summary>Revokes a lease whose id the cluster chose. Retrying the revocation is safe even without a session, because the cluster never assigns the same
+    /// id twice.</summary>
     public static ApiRequest Release(long id) => ApiRequest.Write(HttpMethod.Delete, Target(id), "release") with { IsRepeatable = true, IsCleanup = true };
 
     public async Task<LeaseStatus> GrantAsync(TimeSpan ttl, long? id = null, CancellationToken cancellationToken = default) =>

@@ -8,11 +8,11 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
     /// <summary>How long disposal waits for a release. The timeout is long enough for an election, and is measured on the system clock.</summary>
     public static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a cancelled call waits for its lease to be revoked, before that continues in the background.</summary>
+    /// <summary>How long a cancelled call waits for its lease to be revoked. After this time, the revocation continues in the background.</summary>
     private static readonly TimeSpan AbandonTimeout = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The thread's longest sleep. The thread always wakes before a new lease runs out, because a new lease has at least 450 ms left (45 % of the
-    /// minimum TTL).</summary>
+    /// <summary>The longest sleep of the thread that reports lost leases. A new lease has at least 450 ms left (45 % of the minimum TTL), so it cannot expire
+    /// during one sleep.</summary>
     private static readonly TimeSpan MaxSleep = TimeSpan.FromMilliseconds(250);
 
     private readonly HashSet<HeldLease> _leases = [];
@@ -20,9 +20,10 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
     private bool _hasThread;
     private bool _isClosed;
 
-    /// <summary>Sends a request that creates a lease. The request is never cancelled, because its lease could then not be revoked.</summary>
+    /// <summary>Sends a request that creates a lease. The request is never cancelled, because the client needs the lease id from the response to revoke the
+    /// lease.</summary>
     /// <param name="read">Reads the response. A lease id of 0 means that nothing was created.</param>
-    /// <returns>The new lease and its fencing token, if any. The keeper is already renewing the lease.</returns>
+    /// <returns>The new lease and its fencing token, if any. Automatic renewal of the lease has already started.</returns>
     public async Task<(HeldLease? Lease, long Token)> CreateAsync(
         ApiRequest request, TimeSpan ttl, Func<ApiResponse, (long Id, long Token)> read, CancellationToken caller)
     {

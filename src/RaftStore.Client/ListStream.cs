@@ -4,10 +4,10 @@ using System.Text.Json;
 namespace RaftStore.Client;
 
 /// <summary>Reads one listing as a stream. If the connection breaks, the listing continues after the last key, at the same revision, on any node.</summary>
-/// <remarks>A node keeps the listed revision readable until the request ends, so streaming works even if the store keeps no history.</remarks>
+/// <remarks>Streaming works even if the store keeps no history, because the node retains the listing's revision until the request ends.</remarks>
 internal static class ListStream
 {
-    /// <summary>A page ends at this many bytes of keys and values.</summary>
+    /// <summary>A page is full once its keys and values total this many bytes.</summary>
     private const int MaxPageBytes = 4 << 20;
 
     /// <summary>Maximum number of consecutive connections that break before delivering an entry.</summary>
@@ -28,7 +28,7 @@ internal static class ListStream
             revision ??= head.Revision;
             (string? Text, bool IsBroken) line = default;
 
-            // A proxy may end a response normally although the node died, even within a line.
+            // If the node dies, a proxy may truncate the response without an error, even in the middle of a line.
             long? missing = head.Number("RaftStore-Count");
             while (count != options.Limit && (line = await ReadLineAsync(runner, body, caller).ConfigureAwait(false)).Text is { } text
                 && (missing is null || text.EndsWith('}')))

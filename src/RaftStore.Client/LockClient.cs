@@ -1,8 +1,8 @@
 namespace RaftStore.Client;
 
-/// <summary>Acquires a lock in two steps. The first step creates a detached claim: a lease that holds either the lock or a place in the lock's queue. The
-/// client renews the claim's lease, and revokes it to release the lock or leave the queue. The second step waits for the lock, using a read that any node can
-/// serve.</summary>
+/// <summary>Acquires a lock in two steps. The first step creates a lease that holds either the lock or a place in the lock's queue. This class calls that lease
+/// a claim. The client keeps renewing the lease, and revokes it to release the lock or leave the queue. The second step waits for the lock, using a read that
+/// any node can serve.</summary>
 internal sealed class LockClient(ClientContext context, RequestRunner runner, LeaseKeeper keeper) : ILockClient
 {
     /// <summary>How long one request waits for the lock. The wait is shorter than the idle timeouts of common proxies.</summary>
@@ -23,7 +23,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
             {
                 (HeldLease? claim, long token) = await keeper.CreateAsync(request, options.Ttl, ReadClaim, cancellationToken).ConfigureAwait(false);
 
-                // Use a new owner for the next claim, because the revocation of this claim may still be in progress.
+                // The next lock request needs a new owner name, because this request's lease may not be revoked yet.
                 request = null;
                 if (claim is not null && await HoldAsync(name, claim, token, Left(), cancellationToken).ConfigureAwait(false) is { } held)
                 {
@@ -35,7 +35,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
                     return null;
                 }
 
-                // Either the lock claim expired during an outage, or the lock's queue is full.
+                // Either the waiter's lease expired during an outage, or the lock's queue is full.
             }
             catch (RaftStoreException e) when (Outlasts(e) && Left() > TimeSpan.Zero)
             {
@@ -46,7 +46,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         }
     }
 
-    /// <summary>Creates a request with a unique owner. The server identifies claims by owner, so a retry of the request finds the same claim.</summary>
+    /// <summary>Creates a lock request with a unique owner name. The server recognizes a retry by the owner name, and returns the existing lease.</summary>
     private static ApiRequest ClaimRequest(string name, TimeSpan wait, LockOptions options)
     {
         string owner = options.Owner is { } label ? $"{label} ({Guid.NewGuid():N})" : $"{Guid.NewGuid():N}";
@@ -61,12 +61,12 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
     private static (long Lease, long Token) ReadClaim(ApiResponse response) => response.Problem.Type != ErrorTypes.LockHeld
         && response.Read(ApiJson.Default.LockInfo) is var claim ? (claim.Lease, claim.Token) : default;
 
-    /// <summary>Whether a wait continues after an error.</summary>
+    /// <summary>True if the client should keep waiting for the lock after this error.</summary>
     private bool Outlasts(RaftStoreException error) =>
         error.IsTransient && (error.Code != RaftStoreErrorCode.Unreachable || context.Options.UnreachableRounds is null);
 
-    /// <summary>Waits until a claim holds its lock. Revokes the claim if the lock is not acquired.</summary>
-    /// <returns>Null if the wait timed out, or the claim has ended.</returns>
+    /// <summary>Waits until the lock is granted. Revokes the waiter's lease if the lock is not acquired.</summary>
+    /// <returns>Null if the wait timed out, or the waiter's lease has ended.</returns>
     private async Task<HeldLock?> HoldAsync(string name, HeldLease claim, long token, TimeSpan wait, CancellationToken caller)
     {
         HeldLock? held = null;
@@ -91,7 +91,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         return held;
     }
 
-    /// <returns>The fencing token; 0 if the wait timed out or was cancelled, or the claim has ended.</returns>
+    /// <returns>The fencing token; 0 if the wait timed out or was cancelled, or the waiter's lease has ended.</returns>
     private async Task<long> WaitAsync(string name, HeldLease claim, TimeSpan wait, CancellationToken caller)
     {
         using CancellationTokenSource end = new(wait > RaftStoreClientOptions.MaxTime ? Timeout.InfiniteTimeSpan : wait, context.Options.TimeProvider);

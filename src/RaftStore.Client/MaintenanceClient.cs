@@ -37,8 +37,8 @@ public sealed class MaintenanceClient
         return (await SendAsync(call with { UsesSession = true }, ApiJson.Default.CompactResponse, cancellationToken).ConfigureAwait(false)).Revision;
     }
 
-    /// <summary>Raises the revision above all revisions of another store, and drops all history. Call this method before migrating from the other store.
-    /// Clients that ask for one of the other store's revisions are then told that it is compacted.</summary>
+    /// <summary>Raises the revision above all revisions of another store, and drops all history. Call this method before migrating clients to RaftStore. A
+    /// client that then asks for a revision from the old store gets a "compacted" error.</summary>
     /// <param name="aboveRevision">The other store's last known revision; 0 if unknown.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The store's new revision.</returns>
@@ -92,7 +92,7 @@ public sealed class MaintenanceClient
     /// <param name="maxBytes">The limit on the bytes of current keys and values; null for none.</param>
     /// <param name="maxKeys">The limit on the number of keys; null for none.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>The quota with its usage, which may be above the new limits.</returns>
+    /// <returns>The new quota and the prefix's current usage. The usage may exceed the new limits.</returns>
     /// <exception cref="RaftStoreException">Status 400: neither limit was given, or the prefix is too long. Status 409: the cluster has too many quotas. Status
     /// 503: an upgrade is not finalized.</exception>
     public Task<PrefixQuotaInfo> SetQuotaAsync(StoreBytes prefix, long? maxBytes, long? maxKeys = null, CancellationToken cancellationToken = default) =>

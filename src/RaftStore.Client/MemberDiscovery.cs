@@ -10,7 +10,7 @@ internal sealed class MemberDiscovery : IDisposable
     /// unknown.</summary>
     private static readonly TimeSpan SoonDelay = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>When the backoff reaches this value and the client's zone still has no member, the client logs one warning.</summary>
+    /// <summary>The client logs one warning if it has found no member in its own zone by the time the refresh backoff reaches this value.</summary>
     private static readonly TimeSpan ZoneWarningDelay = 8 * SoonDelay;
 
     private readonly object _gate = new();
@@ -21,7 +21,7 @@ internal sealed class MemberDiscovery : IDisposable
     private TimeSpan _delay = SoonDelay;
     private bool _hasWarned;
 
-    /// <summary>When the next refresh begins; null before <see cref="StartAsync"/>. While a refresh runs, this time is in the past.</summary>
+    /// <summary>When the next refresh begins; null before <see cref="StartAsync"/>. During a refresh, this field holds a time in the past.</summary>
     private TimeSpan? _dueAt;
 
     public MemberDiscovery(ClientContext context, RequestRunner runner)
@@ -93,7 +93,7 @@ internal sealed class MemberDiscovery : IDisposable
         }
         catch (Exception e)
         {
-            // A wrong password must not be repeated quickly: the server would lock the user out.
+            // Do not retry quickly with a wrong password, because the server would lock the user out.
             next = e is RaftStoreException { IsTransient: true } ? next : Interval;
             ClientLog.BackgroundFailed(_context.Log, "discover", e);
         }

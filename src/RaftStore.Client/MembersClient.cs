@@ -54,7 +54,7 @@ public sealed class MembersClient
     /// <param name="name">The new member's name.</param>
     /// <param name="peer">The host:port at which other members reach the new member.</param>
     /// <param name="force">Replaces the member even if an unrelated node responds at <paramref name="peer"/>.</param>
-    /// <param name="zone">The new member's zone, until the node reports its own <c>--zone</c>; null for the old member's.</param>
+    /// <param name="zone">The new member's zone, until the node reports its own <c>--zone</c>. If null, the old member's zone is used.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<MemberChangeResponse> ReplaceAsync(string member, string name, string peer, bool force = false, string? zone = null,
         CancellationToken cancellationToken = default)

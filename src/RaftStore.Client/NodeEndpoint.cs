@@ -39,7 +39,7 @@ internal sealed class NodeEndpoint(Uri address, bool isSeed)
     /// <summary>When the last probe was sent; negative before the first.</summary>
     public TimeSpan ProbedAt { get; set; } = TimeSpan.FromTicks(-1);
 
-    /// <summary>How long the current probe has been waiting without hearing from the node.</summary>
+    /// <summary>How long the node has been silent since the current probe was sent.</summary>
     public TimeSpan ProbeWaited { get; set; }
 
     /// <summary>How long the last successful probe took.</summary>

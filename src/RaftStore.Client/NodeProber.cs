@@ -5,36 +5,39 @@ namespace RaftStore.Client;
 /// <remarks><see cref="Run"/> is called by one thread at a time.</remarks>
 internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, HttpTransport transport, AttemptTimeoutMonitor monitor)
 {
-    /// <summary>A node counts as silent if another node responds while this node's probe is overdue. A probe is overdue after this time plus twice the duration
-    /// of the previous probe.</summary>
+    /// <summary>The base timeout of a probe. Twice the duration of the previous probe is added to this timeout. A node is marked as failed if its probe times
+    /// out while other nodes respond.</summary>
     private static readonly TimeSpan SilenceTime = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>The time between probes while requests are stalled.</summary>
+    /// <summary>The probe interval while the client's requests are getting no response.</summary>
     private static readonly TimeSpan UrgentInterval = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>While no leader is known, nodes are probed at every tick for up to this long. This period is long enough for an election.</summary>
+    /// <summary>While no leader is known, the client probes the nodes at every timer tick, for at most this long. An election normally finishes within this
+    /// time.</summary>
     private static readonly TimeSpan ElectionTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>The time between probes of a node that has failed or serves a stream.</summary>
+    /// <summary>The probe interval for failed nodes, and for nodes that are streaming a response to this client.</summary>
     private static readonly TimeSpan BackgroundInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>An advertised address may never be reachable from here, so its probes back off up to this time.</summary>
+    /// <summary>The maximum probe interval for an address that a member advertises. Probes back off, because the client may never be able to reach the
+    /// address.</summary>
     private static readonly TimeSpan MaxInterval = TimeSpan.FromSeconds(30);
 
     private TimeSpan _stalledSince;
     private bool _wasStalled;
 
-    /// <summary>Marks silent nodes, and starts the probes that are due.</summary>
+    /// <summary>Marks unresponsive nodes as failed, and starts the probes that are due.</summary>
     /// <param name="isStalled">True if a request is stalled or a failure has just occurred.</param>
-    /// <param name="streaming">The nodes that serve a stream. These nodes are probed, because an idle stream does not reveal a failed node.</param>
+    /// <param name="streaming">The nodes that are streaming a response to this client. Probes are needed because an idle stream looks the same as a failed
+    /// node.</param>
     public ProbeUrgency Run(TimeSpan now, bool isStalled, HashSet<NodeEndpoint> streaming)
     {
         NodeEndpoint[] nodes = endpoints.All;
         foreach (NodeEndpoint node in nodes.Where(node => node is { IsProbing: true, IsReachable: true } && node.HeardAt <= node.ProbedAt))
         {
-            // Count ticks instead of time, so that a pause of this process is not blamed on the node.
+            // Measure the wait in timer ticks, so that a pause of this process is not mistaken for an unresponsive node.
             node.ProbeWaited += AttemptTimeoutMonitor.Tick;
             isStalled |= node.ProbeWaited >= AttemptTimeoutMonitor.StallTime;
             if (node.ProbeWaited >= SilenceTime + (2 * node.ProbeTook) && nodes.Any(other => other.IsReachable && other.HeardAt > node.ProbedAt))

@@ -53,7 +53,8 @@ public sealed class PutResult
     /// <summary>The replaced entry; null if there was none or it was not requested.</summary>
     public StoreEntry? Previous { get; init; }
 
-    /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the response omits it.</summary>
+    /// <summary>The key's current mod revision after a failed condition, or 0 if the key does not exist. Null if the server did not report the
+    /// revision.</summary>
     public long? CurrentModRevision { get; init; }
 }
 
@@ -69,6 +70,7 @@ public sealed class DeleteResult
     /// <summary>How many keys were deleted.</summary>
     public long Deleted { get; init; }
 
-    /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the response omits it.</summary>
+    /// <summary>The key's current mod revision after a failed condition, or 0 if the key does not exist. Null if the server did not report the
+    /// revision.</summary>
     public long? CurrentModRevision { get; init; }
 }

@@ -70,7 +70,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
     public FaultsClient Faults { get; }
 
     /// <summary>Ends running calls and watches, cancels the <c>Lost</c> token of every lock and lease, releases them, and closes the connections. If the
-    /// cluster does not respond, this takes about 5 seconds at most, and the locks expire after their TTL.</summary>
+    /// cluster does not respond, disposal takes about 5 seconds at most, and the locks expire after their TTL.</summary>
     public ValueTask DisposeAsync() => new(_closing.Value);
 
     /// <summary>Does the same as <see cref="DisposeAsync"/>, and blocks until it is done.</summary>
@@ -197,8 +197,8 @@ public sealed class RaftStoreClient : IRaftStoreClient
     /// <inheritdoc/>
     public async Task<long> GetRevisionAsync(CancellationToken cancellationToken = default)
     {
-        // Listing one lease is the cheapest linearizable read that needs no permission. The request uses a shared HTTP/2 connection, because every new watch
-        // sends this request.
+        // Listing one lease is the cheapest linearizable read that needs no permission. Every new watch reads the revision, so use the watches' shared HTTP/2
+        // connection.
         ApiRequest request = ApiRequest.Read("/v1/leases?limit=1", "revision") with { IsMultiplexed = true };
         return (await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false)).EnsureSuccess().Revision;
     }

@@ -26,7 +26,7 @@ public static class RaftStoreClientExtensions
         this IRaftStoreClient client, StoreBytes key, JsonTypeInfo<T> type, ReadOptions? options, CancellationToken cancellationToken = default) =>
         (await client.GetAsync(key, options, cancellationToken).ConfigureAwait(false))?.As(type);
 
-    /// <summary>Writes one key, which becomes permanent.</summary>
+    /// <summary>Writes one key without a lease or TTL.</summary>
     public static Task<PutResult> PutAsync(this IRaftStoreClient client, StoreBytes key, StoreBytes value, CancellationToken cancellationToken) =>
         client.PutAsync(key, value, options: null, cancellationToken);
 
@@ -78,7 +78,8 @@ public static class RaftStoreClientExtensions
         StoreBytes Update(StoreEntry? old) => JsonSerializer.SerializeToUtf8Bytes(value = update(old is null ? default : old.As(type).Value), type);
     }
 
-    /// <summary>Changes a text or binary value atomically, like the JSON overload. <paramref name="update"/> gets null if the key does not exist.</summary>
+    /// <summary>Changes a text or binary value atomically, like the JSON overload. The <paramref name="update"/> function receives null if the key does not
+    /// exist.</summary>
     public static Task<StoreEntry> UpdateAsync(
         this IRaftStoreClient client, StoreBytes key, Func<StoreEntry?, StoreBytes> update, CancellationToken cancellationToken = default)
     {
@@ -138,11 +139,11 @@ public static class RaftStoreClientExtensions
     public static IAsyncEnumerable<StoreView> FollowAsync(this IRaftStoreClient client, KeyRange range, CancellationToken cancellationToken = default) =>
         StoreView.FollowAsync(client, range, cancellationToken);
 
-    /// <summary>Waits for a lock without a time limit, also through outages, and holds it until the result is disposed of.</summary>
+    /// <summary>Waits indefinitely for a lock, even if the cluster is down. The lock is held until the result is disposed of.</summary>
     public static Task<ILockHandle> AcquireAsync(this ILockClient locks, string name, CancellationToken cancellationToken = default) =>
         locks.AcquireAsync(name, options: null, cancellationToken);
 
-    /// <summary>Waits for a lock without a time limit, also through outages, and holds it until the result is disposed of.</summary>
+    /// <summary>Waits indefinitely for a lock, even if the cluster is down. The lock is held until the result is disposed of.</summary>
     public static async Task<ILockHandle> AcquireAsync(
         this ILockClient locks, string name, LockOptions? options, CancellationToken cancellationToken = default) =>
         (await locks.TryAcquireAsync(name, Timeout.InfiniteTimeSpan, options, cancellationToken).ConfigureAwait(false))!;
@@ -168,7 +169,7 @@ public static class RaftStoreClientExtensions
     public static Task<ILeadership> CampaignAsync(this IElectionClient elections, string name, StoreBytes value, CancellationToken cancellationToken) =>
         elections.CampaignAsync(name, value, options: null, cancellationToken);
 
-    /// <summary>Whether the write that threw this exception may have changed the store. Exceptions that are no <see cref="IRaftStoreFailure"/>, such as
-    /// <see cref="ArgumentException"/>, are thrown before anything is sent.</summary>
+    /// <summary>Whether the write that threw this exception may have changed the store. If an exception does not implement <see cref="IRaftStoreFailure"/> (for
+    /// example <see cref="ArgumentException"/>), nothing was sent.</summary>
     public static bool MayHaveBeenApplied(this Exception exception) => exception is IRaftStoreFailure { Outcome: not WriteOutcome.NotApplied };
 }

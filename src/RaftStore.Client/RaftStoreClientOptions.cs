@@ -43,34 +43,34 @@ public sealed class RaftStoreClientOptions
     /// <summary>A PEM file with the certificate's private key; null if the key is in <see cref="CertificateFile"/>.</summary>
     public string? KeyFile { get; set; }
 
-    /// <summary>Complete TLS options, instead of the three files.</summary>
+    /// <summary>TLS options to use instead of <see cref="CaFile"/>, <see cref="CertificateFile"/> and <see cref="KeyFile"/>.</summary>
     public SslClientAuthenticationOptions? Tls { get; set; }
 
     /// <summary>The id of the cluster to talk to, as <c>kvctl status</c> shows it. If null, all responding endpoints must belong to one cluster, and the client
     /// never switches to another cluster.</summary>
     public string? ClusterId { get; set; }
 
-    /// <summary>True if some endpoints may not be nodes of the cluster. If false, the client checks whether each unreachable endpoint is in the member list.
-    /// Requests fail while at least half of all endpoints fail that check. This check guards against using the wrong cluster.</summary>
+    /// <summary>True if some endpoints may not be nodes of the cluster. If false, the client guards against using the wrong cluster by looking up unreachable
+    /// endpoints in the member list. Requests fail while at least half of the endpoints are both unreachable and missing from the member list.</summary>
     public bool EndpointsAreGuesses { get; set; }
 
     /// <summary>Whether writes are numbered in a server session, so that the client can repeat them and each takes effect once; true by default. If false,
     /// a write that gets no response is not repeated, and fails with <see cref="WriteOutcome.Unknown"/>. If the store is too full to open a session, the client
-    /// can safely retry only its first 256 writes.</summary>
+    /// can safely retry only the first 256 writes that it makes without a session.</summary>
     public bool ExactlyOnce { get; set; } = true;
 
     /// <summary>Whether watches, lock waits and renewals share HTTP/2 connections; true by default. The client falls back to HTTP/1.1 for a proxy that
     /// refuses HTTP/2.</summary>
     public bool UseHttp2 { get; set; } = true;
 
-    /// <summary>The default fence. Writes and transactions fail unless this lock is still held. A call can specify another fence.</summary>
+    /// <summary>The default fence. Writes and transactions fail unless this lock is still held. An individual call can override the default fence.</summary>
     public Fence? Fence { get; set; }
 
     /// <summary>How long one call may take, retries included. The default of 10 s is twice the server's own request timeout.</summary>
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long a repeatable request waits for one node before it tries the next node. The default is 2 s, and the wait doubles after each timeout. If
-    /// a node is frozen or isolated, the client switches nodes long before this timeout.</summary>
+    /// <summary>How long a repeatable request waits for one node before it tries the next node. The default is 2 s, and the wait doubles after each timeout.
+    /// The client detects a frozen or isolated node long before this timeout, and switches to another node.</summary>
     public TimeSpan AttemptTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
     /// <summary>How long connecting to one node may take; 1 s by default.</summary>
@@ -80,8 +80,8 @@ public sealed class RaftStoreClientOptions
     /// value.</summary>
     public TimeSpan RetryDelay { get; set; } = TimeSpan.FromMilliseconds(40);
 
-    /// <summary>Fails a call early if all endpoints refuse the connection this many times in a row, as a command-line tool should. Null, the default, keeps
-    /// trying until <see cref="Timeout"/>.</summary>
+    /// <summary>A call fails early if all endpoints refuse the connection this many times in a row. This option suits command-line tools. If null (the
+    /// default), the client keeps trying until <see cref="Timeout"/>.</summary>
     public int? UnreachableRounds { get; set; }
 
     /// <summary>The largest accepted response, in bytes. The default of 32 MiB is enough for the largest possible value.</summary>
@@ -109,10 +109,10 @@ public sealed class RaftStoreClientOptions
 
     /// <summary>Sets the options that a connection string names, and leaves the others unchanged.</summary>
     /// <remarks>The string has <c>Name=value</c> parts, separated by semicolons. The names are case-insensitive: Endpoints, User, Password, Token, Tls, CaFile,
-    /// CertificateFile, KeyFile, ClusterId, Zone, DiscoverMembers, ExactlyOnce, UseHttp2, Timeout, AttemptTimeout and ConnectTimeout. <c>Endpoints=</c> is
-    /// optional in the first part. An endpoint without a scheme uses port 7400 by default, and https if there is a TLS file or <c>Tls=true</c>. Times look
-    /// like <c>500ms</c> or <c>10s</c>. If a value contains a semicolon, enclose the value in quotes. Inside a quoted value, write the quote character
-    /// twice.</remarks>
+    /// CertificateFile, KeyFile, ClusterId, Zone, DiscoverMembers, ExactlyOnce, UseHttp2, Timeout, AttemptTimeout and ConnectTimeout. If the endpoints come
+    /// first in the string, you can omit <c>Endpoints=</c>. An endpoint without a scheme uses port 7400 by default, and https if there is a TLS file or
+    /// <c>Tls=true</c>. Times look like <c>500ms</c> or <c>10s</c>. If a value contains a semicolon, enclose the value in quotes. Inside a quoted value, write
+    /// the quote character twice.</remarks>
     /// <exception cref="ArgumentException">The string is malformed. The message names the faulty part, and never shows a secret.</exception>
     public void ApplyConnectionString(string connectionString) => ConnectionString.Apply(connectionString, this);
 

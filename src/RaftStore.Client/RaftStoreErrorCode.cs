@@ -36,7 +36,7 @@ public enum RaftStoreErrorCode
     /// <summary>The caller lacks a permission.</summary>
     Forbidden,
 
-    /// <summary>The endpoints belong to several clusters, or to another cluster than before.</summary>
+    /// <summary>The endpoints do not all belong to the same cluster, or their cluster id has changed.</summary>
     WrongCluster,
 
     /// <summary>The key, member, user, role or token does not exist.</summary>
@@ -51,10 +51,11 @@ public enum RaftStoreErrorCode
     /// <summary>A lease with the chosen id exists.</summary>
     LeaseExists,
 
-    /// <summary>The condition of an administrative call did not hold. A put or a deletion reports a failed condition in its result instead.</summary>
+    /// <summary>The condition of an administrative call did not hold. Puts and deletions do not use this code: they report a failed condition in their
+    /// result.</summary>
     ConditionFailed,
 
-    /// <summary>The lock of the write's fence is no longer held with that token.</summary>
+    /// <summary>The write's fencing token does not belong to the lock's current holder.</summary>
     FenceFailed,
 
     /// <summary>The revision is no longer kept.</summary>
@@ -75,7 +76,8 @@ public enum RaftStoreErrorCode
     /// <summary>The client's session ended while the outcome of a write was unknown.</summary>
     SessionExpired,
 
-    /// <summary>The write was applied, but its response of more than 16 KiB was lost. For a transaction, either branch may have run. Read the keys.</summary>
+    /// <summary>The write was applied, but its response was lost and was too large for the server to keep (over 16 KiB). For a transaction, the client cannot
+    /// tell which branch ran. Read the keys.</summary>
     ResultForgotten,
 
     /// <summary>The store, a prefix or a disk is full, the store is read-only, or the client has too many leases. Deletions still work.</summary>

@@ -3,7 +3,7 @@ namespace RaftStore.Client;
 /// <summary>What a failed call did to the store.</summary>
 public enum WriteOutcome
 {
-    /// <summary>Nothing was changed; it is safe to retry. A failed read always has this outcome.</summary>
+    /// <summary>Nothing was changed; it is safe to retry. The outcome of a failed read is always "not applied".</summary>
     NotApplied,
 
     /// <summary>The write may have been applied, or may be applied later. Read the key before you write again.</summary>

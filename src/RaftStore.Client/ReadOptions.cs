@@ -12,7 +12,7 @@ public sealed class ReadOptions
     /// <summary>Waits until the responding node has this revision, such as the revision of your last write; 0 does not wait.</summary>
     public long MinRevision { get; init; }
 
-    /// <summary>Skips nodes whose state may be older than this; null for no limit. For stale reads only.</summary>
+    /// <summary>The maximum age of a node's state; null for no limit. Nodes that may be further behind are skipped. For stale reads only.</summary>
     public TimeSpan? MaxStaleness { get; init; }
 }
 

@@ -8,10 +8,11 @@ namespace RaftStore.Client;
 /// <remarks>Thread-safe.</remarks>
 internal sealed class RequestRunner : IAsyncDisposable
 {
-    /// <summary>An attempt gets an extra second for this many bytes of its body, so that a large value can cross a slow link.</summary>
+    /// <summary>The slowest expected upload rate. Each attempt's timeout is extended by the time needed to send its body at this rate.</summary>
     private const double BodyBytesPerSecond = 256 << 10;
 
-    /// <summary>With only one endpoint, the first call waits this long for the member list, so that later calls can fail over.</summary>
+    /// <summary>How long the first call waits for the member list if only one endpoint is configured. The member list lets later calls fail over to other
+    /// nodes.</summary>
     private static readonly TimeSpan DiscoveryWait = TimeSpan.FromMilliseconds(300);
 
     private readonly ClientContext _context;
@@ -66,7 +67,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
-    /// <summary>Makes writes that begin from now on wait until a task has ended, with or without an error.</summary>
+    /// <summary>Delays all new writes until the given task succeeds or fails.</summary>
     public void HoldWritesUntil(Task task)
     {
         lock (_gate)
@@ -90,7 +91,7 @@ internal sealed class RequestRunner : IAsyncDisposable
 
     /// <summary>Retries until a node gives a final response: a success, or a refusal that a retry would not change.</summary>
     /// <exception cref="RaftStoreException">There was no final response in time, or the outcome of a write is unknown.</exception>
-    /// <exception cref="RaftStoreCanceledException"><paramref name="caller"/> was cancelled.</exception>
+    /// <exception cref="RaftStoreCanceledException">The <paramref name="caller"/> token was cancelled.</exception>
     /// <exception cref="RaftStoreDisposedException">The client was disposed of.</exception>
     public ValueTask<ApiResponse> RunAsync(ApiRequest request, CancellationToken caller) => RunAsync(request, TimeSpan.MaxValue, caller);
 
@@ -150,15 +151,15 @@ internal sealed class RequestRunner : IAsyncDisposable
     private static Exception Interrupted(WriteOutcome outcome, CancellationToken caller) =>
         caller.IsCancellationRequested ? new RaftStoreCanceledException(outcome, caller) : new RaftStoreDisposedException(outcome);
 
-    /// <summary>Whether a retry is useless or unsafe. A 507 is retried if the outcome is unknown: a node with a full disk does not look up an earlier attempt's
-    /// result, but another node may find it.</summary>
+    /// <summary>Whether a retry is useless or unsafe. Status 507 (disk full) is retried if the write's outcome is unknown. A node with a full disk does not
+    /// check whether an earlier attempt succeeded, but another node may do so.</summary>
     private static bool IsFinal(ClientCall call, ApiResponse response) => response.IsSuccess || (call.MustNotRepeat
         ? !((response.Status is 429 or 503 || response.IsOfAnotherCluster) && response.Problem.Outcome == "not-applied")
         : !(response.Status is 408 or 429 or (>= 500 and not 507) || response.IsOfAnotherCluster
             || (response.Status == 507 && call.Outcome == WriteOutcome.Unknown)));
 
-    /// <summary>Whether to retry with new credentials or a new session. The server cannot deduplicate such a retry, so a write is retried only if it is
-    /// idempotent or is known not to have been applied.</summary>
+    /// <summary>Whether to retry with new credentials or a new session. The server cannot detect a duplicate write after the credentials or the session change.
+    /// A write is retried only if it is idempotent or was certainly not applied.</summary>
     private bool MayRenew(ClientCall call, ApiResponse response, RetrySchedule? retries) => response.Code switch
     {
         RaftStoreErrorCode.Unauthenticated => _credentials.CanRefresh && !call.Request.IsAnonymous && retries?.HasRefreshedCredentials != true
@@ -175,13 +176,13 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
-    /// <summary>The task that a write must await before its first attempt. A login does not wait, because the task may itself be waiting for
+    /// <summary>The task that a write must await before its first attempt. Logins are never delayed, because the awaited task may need the login's
     /// credentials.</summary>
     private Task BarrierOf(ClientCall call) => call is { Attempts: 0, Request: { IsWrite: true, IsAnonymous: false } } ? _writeBarrier : Task.CompletedTask;
 
     private bool NeedsKey(ClientCall call) => call is { IdempotencyKey: null, Request: { IsWrite: true, UsesSession: true } } && _context.Options.ExactlyOnce;
 
-    /// <summary>Gives a call its credentials and its idempotency key, if that needs no waiting.</summary>
+    /// <summary>Sets a call's credentials and idempotency key, if both are available without waiting.</summary>
     private bool TryPrepare(ClientCall call)
     {
         ApiRequest request = call.Request;
@@ -213,7 +214,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     {
         Task barrier = BarrierOf(call);
 
-        // Wait slightly past the deadline, so that a shared request with the same deadline can report its more specific error.
+        // Wait slightly past the deadline. The request that this call is waiting for may time out at the same moment, and its error is more specific.
         CallAttempt wait = _monitor.Begin(
             call, node: null, call.Deadline + (NeedsKey(call) || !barrier.IsCompleted ? 2 * AttemptTimeoutMonitor.Tick : TimeSpan.Zero));
         try
@@ -250,7 +251,7 @@ internal sealed class RequestRunner : IAsyncDisposable
 
     private async Task StartDiscoveryAsync(ClientCall call, CancellationToken cancellationToken)
     {
-        // A login must not start discovery, or the two could deadlock: discovery needs credentials, which may depend on this login.
+        // A login must not start member discovery. Discovery may need the login's credentials, so the two could deadlock.
         if (!_hasStartedDiscovery && !call.Request.IsAnonymous)
         {
             _hasStartedDiscovery = true;
@@ -273,7 +274,7 @@ internal sealed class RequestRunner : IAsyncDisposable
             }
             catch (RaftStoreException e) when (isShared && e.IsTransient && call.Deadline - _context.Now > _context.Options.Timeout / 8)
             {
-                // Another call's request for a session failed. The other call began earlier, so this call still has time to try again.
+                // This call was waiting for a session that an earlier call had requested, and the request failed. There is still time to request a new session.
             }
         }
     }
@@ -320,7 +321,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     }
 
     /// <summary>Records a failed attempt, and waits until the next one may begin.</summary>
-    /// <returns>The next node; null to choose the node as for a first attempt.</returns>
+    /// <returns>The next node to try, or null to select a node from scratch.</returns>
     private async Task<NodeEndpoint?> RetryAsync(CallAttempt attempt, AttemptResult result, RetrySchedule retries)
     {
         ClientCall call = attempt.Call;

@@ -1,6 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>Chooses the node and the delay for each retry of one call. A round tries each usable node once, the best first. A backoff follows.</summary>
+/// <summary>Chooses the node and the delay for each retry of one call. Retries run in rounds, with a backoff between them. Each round tries every usable node
+/// once, in order of preference.</summary>
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints, ClientCall call)
 {
@@ -21,7 +22,7 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
     /// <summary>Whether the call has already replaced its session.</summary>
     public bool HasReplacedSession { get; set; }
 
-    /// <summary>Decides what follows a failed attempt.</summary>
+    /// <summary>Chooses the next node and delay after a failed attempt.</summary>
     /// <returns>The next node of this round, or null if a new round begins after the delay.</returns>
     /// <exception cref="RaftStoreException">The call gives up.</exception>
     public (NodeEndpoint? Node, TimeSpan Delay) Next(FailedAttempts failures, bool isMoved)
@@ -71,8 +72,8 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
         return null;
     }
 
-    /// <summary>Whether there is time to retry a refused write. A node without a leader waits for a while before it refuses a write. If the retry timed out
-    /// before that refusal, the write's outcome would change from "not applied" to "unknown".</summary>
+    /// <summary>True if enough time is left to retry a write that a node has refused. A node without a leader waits for a while before it refuses a write. A
+    /// retry that times out would change the write's outcome from "not applied" to "unknown".</summary>
     private bool IsTimeFor(TimeSpan? slowestRefusal, TimeSpan left) =>
         slowestRefusal is not { } slowest || left > (slowest * 1.25) + (context.Options.Timeout / 8);
 }

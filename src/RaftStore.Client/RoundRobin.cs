@@ -1,7 +1,8 @@
 namespace RaftStore.Client;
 
-/// <summary>The order in which one request tries the endpoints: each endpoint once per round. A leader hint may choose the next endpoint, unless that endpoint
-/// was already tried in this round. A request therefore cannot loop between two nodes that each name the other as the leader.</summary>
+/// <summary>The order in which one request tries the endpoints: each endpoint once per round. A hint about the leader is followed only if the hinted endpoint
+/// has not been tried in this round. Trying each endpoint only once keeps a request from looping between two nodes that name each other as the
+/// leader.</summary>
 internal sealed class RoundRobin(int count, int first)
 {
     private readonly bool[] _asked = new bool[count];
@@ -11,7 +12,7 @@ internal sealed class RoundRobin(int count, int first)
     /// <summary>Whether every endpoint was tried in this round.</summary>
     public bool IsOver => _left == 0;
 
-    /// <summary>Returns the next endpoint to try. At least one endpoint must still be untried in this round.</summary>
+    /// <summary>Returns the next endpoint to try. Do not call this method once every endpoint has been tried.</summary>
     public int Take(int hinted)
     {
         int chosen = hinted >= 0 && !_asked[hinted] ? hinted : NextUnasked();

@@ -22,7 +22,7 @@ public sealed class StoreView : IReadOnlyDictionary<StoreBytes, StoreEntry>
     /// <summary>The revision that the view shows.</summary>
     public long Revision { get; }
 
-    /// <summary>The differences from the previous view. The first view has a put for every key.</summary>
+    /// <summary>The changes made since the previous view of the range. The first view has a put for every key.</summary>
     public IReadOnlyList<KeyChange> Changes { get; }
 
     /// <inheritdoc/>

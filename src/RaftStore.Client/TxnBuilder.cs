@@ -75,7 +75,7 @@ public sealed class TxnBuilder
     public TxnBuilder IfLease(StoreBytes key, long lease) =>
         If(KeyRange.Only(key), "lease", TxnOperator.Equal, lease.ToString(CultureInfo.InvariantCulture), ApiJson.Default.String);
 
-    /// <summary>Compares a numeric field of the key, such as its version. For a missing key, all fields are 0.</summary>
+    /// <summary>Compares a numeric field of the key, such as its version. If the key does not exist, the comparison uses 0 as the field's value.</summary>
     public TxnBuilder If(StoreBytes key, TxnField field, TxnOperator how, long number) => If(KeyRange.Only(key), field, how, number);
 
     /// <summary>Compares a numeric field of every key in a range. If the range has no keys, the comparison uses 0 as the field's value.</summary>
@@ -127,13 +127,13 @@ public sealed class TxnBuilder
         return Add(new(Txn: nested.ToRequest()), writes: false);
     }
 
-    /// <summary>Runs the transaction. When this returns, a majority has its writes on disk.</summary>
+    /// <summary>Runs the transaction. When the call completes, the transaction's writes are on disk on a majority of the nodes.</summary>
     /// <returns>The result. If a condition did not hold, <see cref="TxnResult.Succeeded"/> is false; this does not throw.</returns>
-    /// <exception cref="InvalidOperationException">This is a nested transaction.</exception>
+    /// <exception cref="InvalidOperationException">The method was called on a nested transaction.</exception>
     public Task<TxnResult> CommitAsync(CancellationToken cancellationToken = default) => _outermost == this
         ? _client.CommitAsync(this, cancellationToken) : throw new InvalidOperationException("Commit the outermost transaction, not a nested one.");
 
-    /// <summary>The conditions and operations in the form of the HTTP API. A fake client in a test can inspect the result.</summary>
+    /// <summary>The conditions and operations in the form of the HTTP API. In tests, a fake client can call this method to inspect the transaction.</summary>
     public TransactionRequest ToRequest() => new(_conditions, _success, _failure);
 
     private TxnBuilder If<T>(KeyRange range, string target, TxnOperator how, T value, JsonTypeInfo<T> type)

@@ -51,6 +51,7 @@ public sealed class KeyChange
     /// <summary>The new entry. For a deletion, only the key and <see cref="StoreEntry.ModRevision"/> (the revision of the deletion) are set.</summary>
     public required StoreEntry Entry { get; init; }
 
-    /// <summary>The replaced or deleted entry; null if there was none. A watch sets this property only with <see cref="WatchOptions.WithPrevious"/>.</summary>
+    /// <summary>The replaced or deleted entry; null if there was none. A watch sets this property only if <see cref="WatchOptions.WithPrevious"/> is
+    /// true.</summary>
     public StoreEntry? Previous { get; init; }
 }

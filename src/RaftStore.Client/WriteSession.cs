@@ -2,12 +2,12 @@ namespace RaftStore.Client;
 
 /// <summary>A server session: numbers the writes, and tracks which results the server may forget (thesis §6.3).</summary>
 /// <remarks>Thread-safe. The client acknowledges a write to let the server forget the write's result. A write can be acknowledged as soon as its call has
-/// ended, even if the call failed. A stuck write therefore delays acknowledgements by at most one timeout. The server refuses a delayed write that the client
-/// has already acknowledged.</remarks>
+/// ended, even if the call failed. A stuck write delays acknowledgements only until its call times out. If a write reaches the server after the client has
+/// acknowledged it, the server refuses the write.</remarks>
 internal sealed class WriteSession(long id)
 {
-    /// <summary>Maximum writes per acknowledgement. The server frees at most this many results per acknowledgement, and keeps any further results for 10
-    /// minutes.</summary>
+    /// <summary>Maximum writes per acknowledgement. One acknowledgement makes the server forget at most this many write results. The server keeps the remaining
+    /// results for 10 minutes.</summary>
     private const int MaxAckStep = 1000;
 
     /// <summary>Under load, writes are acknowledged in batches of this size, because every acknowledgement changes the replicated state.</summary>
@@ -36,7 +36,7 @@ internal sealed class WriteSession(long id)
         }
     }
 
-    /// <param name="isConfirmed">True if the write, and the acknowledgement that it carries, are known to have reached the state machine.</param>
+    /// <param name="isConfirmed">True if the state machine has certainly received the write, including its acknowledgement of earlier writes.</param>
     public void End(SessionWrite write, bool isConfirmed)
     {
         lock (_endedEarly)

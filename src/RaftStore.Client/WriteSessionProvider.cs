@@ -15,9 +15,9 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
     /// an expired session.</summary>
     private static readonly TimeSpan MaxIdleTime = TimeSpan.FromMinutes(9);
 
-    /// <summary>How many writes get a random idempotency key while sessions are refused. The server stores each write's result for 10 minutes, and the result
-    /// counts towards the quota. Without a limit, stored results would use up any space freed by deletions. The server would also run out of room for
-    /// idempotency keys.</summary>
+    /// <summary>The maximum number of writes that get a random idempotency key while the server refuses to open a session. The server stores each write's
+    /// result for 10 minutes, and the result counts towards the quota. Without this limit, stored results would fill the space that a user frees by deleting
+    /// keys. Unlimited writes would also exhaust the server's capacity for idempotency keys.</summary>
     private const int MaxSpareKeys = 256;
 
     private readonly object _gate = new();
@@ -30,7 +30,8 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
     public WriteSession? Current => _current is { } session && context.Now - session.RenewedAt < MaxIdleTime ? session : null;
 
     /// <summary>Returns the session. All callers share one request.</summary>
-    /// <param name="isShared">True if this call joined an earlier caller's request. A shared request may time out before this caller's deadline.</param>
+    /// <param name="isShared">True if this call joined an earlier caller's request. The earlier caller's request may time out before this caller's
+    /// deadline.</param>
     /// <returns>Null if the store is full, or the account has too many leases.</returns>
     public Task<WriteSession?> OpenAsync(out bool isShared)
     {
@@ -41,8 +42,8 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
         }
     }
 
-    /// <summary>Returns a random idempotency key for a write without a session; null once the spare keys are used up. A write without an idempotency key is not
-    /// retried.</summary>
+    /// <summary>Returns a random idempotency key for a write without a session; null after <see cref="MaxSpareKeys"/> such writes. A write without an
+    /// idempotency key is not retried.</summary>
     public string? TakeSpareKey() => Interlocked.Increment(ref _spareKeys) <= MaxSpareKeys ? Guid.NewGuid().ToString("N") : null;
 
     /// <summary>Stops using a session that the server has refused.</summary>
@@ -66,7 +67,7 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
 
     private async Task<WriteSession?> RequestAsync()
     {
-        // A second session does no harm, so the request is repeated like a read.
+        // This request is safe to retry, because opening an extra session is harmless.
         ApiRequest request = new() { Operation = "session", Method = HttpMethod.Post, Target = "/v1/sessions", PrefersLeader = true };
         ApiResponse response = await runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false);
         if (response.Code != RaftStoreErrorCode.QuotaReached)

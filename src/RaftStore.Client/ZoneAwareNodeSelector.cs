@@ -1,11 +1,11 @@
 namespace RaftStore.Client;
 
-/// <summary>Chooses the nodes for reads of keys: the read replicas of the client's zone, then the voters of that zone. If the client has no zone, the selector
-/// routes only watches, and sends them to read replicas that have no zone.</summary>
+/// <summary>Chooses the nodes for reads of keys: the read replicas of the client's zone, then the voters of that zone. For a client without a zone, the
+/// selector handles only watches. Watches then go to read replicas that also have no zone.</summary>
 /// <remarks><see cref="SetMembers"/> and <see cref="Reassess"/> are called by one thread at a time; the other methods are thread-safe.</remarks>
 internal sealed class ZoneAwareNodeSelector(ClientContext context)
 {
-    /// <summary>A watch moves to a nearer node only if the watch has run this long, and the nearby nodes have not changed in that time. The delay keeps watches
+    /// <summary>The minimum time before a watch moves to a nearer node. The wait restarts whenever the set of nearby nodes changes. The delay keeps watches
     /// from repeatedly moving to a flapping node.</summary>
     private static readonly TimeSpan ReturnDelay = TimeSpan.FromSeconds(5);
 

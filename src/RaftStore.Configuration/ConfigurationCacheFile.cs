@@ -6,8 +6,8 @@ using RaftStore.Client;
 
 namespace RaftStore.Configuration;
 
-/// <summary>The file that caches a source's latest values. The first line is the SHA-256 of the rest of the file, in hex. The rest is a
-/// <see cref="CachedConfiguration"/> as JSON.</summary>
+/// <summary>The file that caches a source's latest values. The first line is the SHA-256 of the rest of the file, in hex. After the first line, the file holds
+/// a <see cref="CachedConfiguration"/> as JSON.</summary>
 internal sealed class ConfigurationCacheFile(string path, string prefix, RaftStoreClientOptions client)
 {
     private const int HeaderBytes = (SHA256.HashSizeInBytes * 2) + 1;
@@ -75,8 +75,8 @@ internal sealed class ConfigurationCacheFile(string path, string prefix, RaftSto
 
     private static byte[] HeaderOf(ReadOnlySpan<byte> json) => Encoding.ASCII.GetBytes(Convert.ToHexString(SHA256.HashData(json)) + "\n");
 
-    /// <summary>Whether the cached values come from the cluster that the client options name. The check cannot ask the store, because the store is down.
-    /// Members can be replaced over time, so only one endpoint has to match.</summary>
+    /// <summary>Whether the cached values come from the cluster that the client options name. This check must work offline, because the cache is used when the
+    /// store is down. Without cluster ids to compare, one matching endpoint is enough, because members can be replaced over time.</summary>
     private bool IsOfThisCluster(CachedConfiguration content) => content.ClusterId is not null && client.ClusterId is not null
         ? content.ClusterId.Equals(client.ClusterId, StringComparison.OrdinalIgnoreCase) : content.Endpoints.Intersect(_endpoints).Any();
 

@@ -2,9 +2,9 @@ using Microsoft.Extensions.Configuration.Memory;
 
 namespace RaftStore.Configuration;
 
-/// <summary>Pins each provider's values for the current thread, from the first read until the scope ends. The configuration binder reads one key at a time, so
-/// without a scope it could see half of a transaction during a reload.</summary>
-/// <remarks>A nested scope ignores the outer scope's values. If a nested scope reused those values, options created in it would be cached with stale
+/// <summary>Gives the current thread a fixed snapshot of each provider's values. The snapshot is taken at the first read, and lasts until the scope ends. The
+/// configuration binder reads one key at a time, so without a scope it could see half of a transaction during a reload.</summary>
+/// <remarks>A nested scope ignores the outer scope's values. Reusing the outer scope's snapshot would cause options objects to be cached with stale
 /// values.</remarks>
 internal sealed class ConfigurationReadScope : IDisposable
 {

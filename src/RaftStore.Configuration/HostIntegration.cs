@@ -9,8 +9,8 @@ using Microsoft.Extensions.Options;
 namespace RaftStore.Configuration;
 
 /// <summary>Makes a host bind its options within a <see cref="ConfigurationReadScope"/>, and connects each RaftStore source to the host's logger.</summary>
-/// <remarks>A configuration builder cannot register services. This class therefore registers the services from the host's HostBuilding diagnostic event, as
-/// <c>WebApplicationFactory</c> does. Hosts without a RaftStore source are left unchanged.</remarks>
+/// <remarks>A configuration builder cannot register services. Like <c>WebApplicationFactory</c>, this class registers its services when the host raises the
+/// HostBuilding diagnostic event. Hosts without a RaftStore source are left unchanged.</remarks>
 internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>
 {
     private static readonly Lazy<IDisposable> Subscription = new(() => DiagnosticListener.AllListeners.Subscribe(new HostIntegration()));

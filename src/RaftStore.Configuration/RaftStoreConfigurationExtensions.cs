@@ -16,7 +16,7 @@ public static class RaftStoreConfigurationExtensions
     /// <c>RaftStore:Client</c>.</param>
     /// <param name="connectionName">The name under <c>ConnectionStrings</c>.</param>
     /// <param name="prefix">The key prefix, which must end with <c>/</c> or <c>:</c>. The account needs permission to read the prefix.</param>
-    /// <param name="configure">Sets the last good copy and other options.</param>
+    /// <param name="configure">Sets options, such as the path of the cache file.</param>
     /// <exception cref="ArgumentException">The prefix or an option is invalid.</exception>
     public static IConfigurationBuilder AddRaftStore(
         this IConfigurationBuilder builder, string connectionName, string prefix, Action<RaftStoreConfigurationOptions>? configure = null)
@@ -33,7 +33,7 @@ public static class RaftStoreConfigurationExtensions
     /// <param name="builder">The builder.</param>
     /// <param name="clientOptions">How to reach the cluster; see <see cref="RaftStoreClientOptions.Parse"/>.</param>
     /// <param name="prefix">The key prefix, which must end with <c>/</c> or <c>:</c>. The account needs permission to read the prefix.</param>
-    /// <param name="configure">Sets the last good copy and other options.</param>
+    /// <param name="configure">Sets options, such as the path of the cache file.</param>
     public static IConfigurationBuilder AddRaftStore(
         this IConfigurationBuilder builder, RaftStoreClientOptions clientOptions, string prefix, Action<RaftStoreConfigurationOptions>? configure = null)
     {
@@ -60,7 +60,8 @@ public static class RaftStoreConfigurationExtensions
         }
     }
 
-    /// <summary>Makes every options object bind from one revision, and sends the logs of the RaftStore sources to the host's logger.</summary>
+    /// <summary>Ensures that an options object never mixes values from two revisions. Also sends the logs of the RaftStore sources to the host's
+    /// logger.</summary>
     /// <remarks><c>WebApplicationBuilder</c> and <c>HostApplicationBuilder</c> register these services automatically. Call this method if you use
     /// <c>HostBuilder</c>, or build the services yourself. This method replaces the default <c>IOptionsFactory&lt;T&gt;</c>, but keeps a custom
     /// factory.</remarks>

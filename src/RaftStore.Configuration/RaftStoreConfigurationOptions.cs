@@ -10,8 +10,8 @@ public sealed class RaftStoreConfigurationOptions
     /// its own file.</summary>
     public string? LastGoodCopyPath { get; set; }
 
-    /// <summary>Whether to start without values if the store is down and there is no usable copy. The values are loaded once the store is back. Startup still
-    /// fails if the credentials are wrong or a permission is missing.</summary>
+    /// <summary>Whether to start without values if the store is down and there is no usable cache file. The values are loaded once the store is back. Startup
+    /// still fails if the credentials are wrong or a permission is missing.</summary>
     public bool Optional { get; set; }
 
     /// <summary>Configures the client that this source uses. <see cref="RaftStoreClientOptions.Timeout"/> limits how long startup waits for the store. If

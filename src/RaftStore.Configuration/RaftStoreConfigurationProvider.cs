@@ -13,7 +13,7 @@ namespace RaftStore.Configuration;
 [SuppressMessage("Usage", "VSTHRD002", Justification = "Load and Dispose are synchronous. What they wait for runs on the thread pool.")]
 internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, IDisposable
 {
-    /// <summary>The delay before a new attempt after the client has given up.</summary>
+    /// <summary>How long to wait before reconnecting to the store after the client reports a failure.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>How long disposal waits for a slow disk.</summary>
@@ -27,7 +27,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private readonly CancellationTokenSource _disposed = new();
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>The newest values that are not saved yet. If the disk is slow, intermediate revisions are skipped, so reloads never wait.</summary>
+    /// <summary>The newest values that are not saved yet. A reload never waits for the cache file: if the disk is slow, some revisions are not saved.</summary>
     private readonly Channel<(long Revision, Dictionary<string, string?> Values)> _unsaved =
         Channel.CreateBounded<(long, Dictionary<string, string?>)>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
 
@@ -52,7 +52,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
     public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) => Values.GetChildKeys(earlierKeys, parentPath);
 
-    /// <summary>Overrides a value in memory until the next revision, as the file providers do.</summary>
+    /// <summary>Overrides a value in memory only, as .NET's file providers do. The next reload discards the override.</summary>
     public override void Set(string key, string? value)
     {
         MemoryConfigurationProvider before, after;
@@ -120,7 +120,8 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         static string KindOf(Exception e) => e is RaftStoreException failure ? failure.IsTransient ? "outage" : failure.Code.ToString() : e.GetType().Name;
     }
 
-    /// <summary>Creates a new client for each attempt, because a client is bound to one cluster id, and a restore changes the id.</summary>
+    /// <summary>Loads and watches the values. Each attempt uses a new client, because an existing client would reject the new cluster id after a
+    /// restore.</summary>
     private async Task FollowAsync()
     {
         RaftStoreClient client = new(_clientOptions);
@@ -130,7 +131,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
             {
                 _disposed.Token.ThrowIfCancellationRequested();
 
-                // A lower revision means that the cluster has lost its data, because even a restore from a backup raises the revision. Keep the current
+                // If the revision has decreased, the cluster has lost its data. Even a restore from a backup increases the revision. Keep the current
                 // configuration.
                 if (view.Revision < _revision)
                 {
@@ -220,7 +221,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         }
     }
 
-    /// <summary>Makes <see cref="Load"/> throw. Also stops the provider, because nobody disposes of it after a failed load.</summary>
+    /// <summary>Makes <see cref="Load"/> throw. This method also stops the provider, because a provider that fails to load is never disposed of.</summary>
     private void Fail(Exception failure)
     {
         _disposed.Cancel();

@@ -27,7 +27,7 @@ public sealed record PutRoleRequest(IReadOnlyList<RolePermission>? Permissions =
 /// <summary>A role: a named set of permissions that can be granted to users and tokens.</summary>
 public sealed record RoleInfo
 {
-    /// <summary>1 to 64 letters, digits, <c>.</c>, <c>_</c> or <c>-</c>.</summary>
+    /// <summary>The name: 1 to 64 letters, digits, <c>.</c>, <c>_</c> or <c>-</c>.</summary>
     public required string Name { get; init; }
 
     /// <summary>The permissions on keys.</summary>
@@ -53,7 +53,7 @@ public sealed record RolePermission(
 public sealed record RoleList(IReadOnlyList<RoleInfo> Roles);
 
 /// <summary>The body of <c>POST /v1/auth/tokens</c>.</summary>
-/// <param name="Name">1 to 64 letters, digits, <c>.</c>, <c>_</c> or <c>-</c>.</param>
+/// <param name="Name">The token's name: 1 to 64 letters, digits, <c>.</c>, <c>_</c> or <c>-</c>.</param>
 /// <param name="Roles">The names of the token's roles.</param>
 /// <param name="Ttl">A duration of at most <c>87600h</c>; absent for a token that never expires.</param>
 public sealed record CreateTokenRequest(string Name, IReadOnlyList<string>? Roles = null, string? Ttl = null);

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 namespace RaftStore.Contracts;
 
 /// <summary>The response to <c>GET /v1/cluster</c>: the leader's view of the cluster. Without a leader, the responding node returns its own view.</summary>
-/// <param name="ClusterId">16 hexadecimal digits, chosen at random at bootstrap.</param>
+/// <param name="ClusterId">The cluster id: 16 hexadecimal digits, chosen at random at bootstrap.</param>
 /// <param name="Leader">The leader's name; null if none is known.</param>
 public sealed record ClusterStatus(
     string? ClusterId = null, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader = null, long Term = 0, long CommitIndex = 0)
@@ -25,8 +25,8 @@ public sealed record ClusterStatus(
 public sealed record ZoneStatus(string Name, int Voters, bool SurvivesLoss, bool? SurvivesLossNow = null);
 
 /// <summary>A member and its replication state. Without a leader, the replication fields are null and no member is reported as healthy.</summary>
-/// <param name="Id">A decimal number that is never reused.</param>
-/// <param name="Role"><c>voter</c> or <c>learner</c>.</param>
+/// <param name="Id">The member's id, a decimal number that is never reused.</param>
+/// <param name="Role">Either <c>voter</c> or <c>learner</c>.</param>
 /// <param name="Peer">The HOST:PORT that other members connect to.</param>
 /// <param name="Client">The URL for clients; empty if unknown.</param>
 /// <param name="MatchIndex">The last entry known to be on the member's disk.</param>
@@ -40,7 +40,7 @@ public sealed record ZoneStatus(string Name, int Voters, bool SurvivesLoss, bool
 /// <param name="CaughtUp">Only for a learner: whether it could be promoted now.</param>
 /// <param name="AutoPromote">Only for a learner: whether the leader promotes it once it has caught up.</param>
 /// <param name="Replaces">Only for a learner: the id of the member to remove when the learner is promoted, or null.</param>
-/// <param name="Version">The member's program version when the responding node last connected to it; absent if unknown.</param>
+/// <param name="Version">The program version that the member last reported to the responding node; absent if unknown.</param>
 /// <param name="Zone">The member's <c>--zone</c>; absent if it has none.</param>
 /// <param name="LeaderPriority">The member's <c>--leader-priority</c>; absent if it is 0.</param>
 /// <param name="ReadReplica">True for a learner that serves clients and never votes (<c>--read-replica</c>); otherwise absent.</param>
@@ -72,17 +72,17 @@ public sealed record ClusterMember(
 public sealed record SnapshotTransfer(long HeldBytes, long Bytes);
 
 /// <summary>The body of a request that adds a member, or replaces one. The new member starts as a learner.</summary>
-/// <param name="Name">1 to 63 letters, digits, <c>.</c>, <c>_</c> or <c>-</c>, starting with a letter or a digit.</param>
+/// <param name="Name">The member's name: 1 to 63 letters, digits, <c>.</c>, <c>_</c> or <c>-</c>, starting with a letter or a digit.</param>
 /// <param name="Peer">The HOST:PORT that other members connect to.</param>
 /// <param name="Client">The URL for clients, if known.</param>
 /// <param name="Promote">If false, the new member stays a learner after it has caught up; absent means true.</param>
 /// <param name="Instance">Sent only by a node that adds itself: the id of its data directory, as 16 hexadecimal digits.</param>
 /// <param name="Rejoin">Only with <paramref name="Instance"/>. If true, the node replaces the existing member with the same name and peer address, which had a
 /// different data directory.</param>
-/// <param name="Zone">The zone, in the same format as a member name. The node's <c>--zone</c> overrides this field at startup. Ignored before rules version
-/// 5.</param>
-/// <param name="LeaderPriority">-1,000,000 to 1,000,000. The node's <c>--leader-priority</c> overrides this field at startup. Ignored before rules version
-/// 5.</param>
+/// <param name="Zone">The zone, in the same format as a member name. When the new node starts, its <c>--zone</c> flag overrides this field. This field is
+/// ignored if the cluster's rules version is below 5.</param>
+/// <param name="LeaderPriority">The leader priority, from -1,000,000 to 1,000,000. When the new node starts, its <c>--leader-priority</c> flag overrides this
+/// field. This field is ignored if the cluster's rules version is below 5.</param>
 /// <param name="ReadReplica">If true, the member is a read replica and is never promoted. Needs rules version 5.</param>
 public sealed record AddMemberRequest(
     string Name,
@@ -126,14 +126,16 @@ public sealed record TransferLeadershipResponse([property: JsonIgnore(Condition 
 /// <summary>The body of <c>POST /v1/cluster/finalize</c>: an empty object. A JSON body is required to prevent cross-site request forgery.</summary>
 public sealed record FinalizeUpgradeRequest;
 
-/// <summary>The response to <c>POST /v1/cluster/finalize</c>. The two versions are equal if there was nothing to finalize.</summary>
+/// <summary>The response to <c>POST /v1/cluster/finalize</c>. If there was no upgrade to finalize, the previous and the current rules version are
+/// equal.</summary>
 /// <param name="RulesVersion">The rules version that the cluster uses now.</param>
-/// <param name="PreviousRulesVersion">The rules version before the request.</param>
+/// <param name="PreviousRulesVersion">The rules version that the cluster used before this request.</param>
 public sealed record FinalizeUpgradeResponse(int RulesVersion, int PreviousRulesVersion);
 
 /// <summary>The progress of the repair of a quarantined member.</summary>
-/// <param name="Stage"><c>waiting</c>, <c>receiving</c> or <c>loading</c> (the leader's snapshot), <c>lifting</c> (the quarantine), or <c>done</c>.</param>
-/// <param name="SnapshotIndex">The last entry in the leader's snapshot; 0 until a snapshot arrives, or if an operator chose to keep the member's state.</param>
+/// <param name="Stage">One of <c>waiting</c>, <c>receiving</c> (the leader's snapshot), <c>loading</c>, <c>lifting</c> (the quarantine) or <c>done</c>.</param>
+/// <param name="SnapshotIndex">The index of the last log entry in the leader's snapshot; 0 until a snapshot arrives. The index stays 0 if an operator chose to
+/// keep the member's state.</param>
 /// <param name="ReceivedBytes">How many bytes of the leader's snapshot the member has received.</param>
 /// <param name="LengthBytes">The size of the snapshot; 0 while unknown.</param>
 /// <param name="Id">The member's id. A node's own status omits the id and the name.</param>
@@ -145,7 +147,7 @@ public sealed record RepairProgress(
     [property: JsonPropertyOrder(-1)] string? Id = null,
     [property: JsonPropertyOrder(-1)] string? Name = null)
 {
-    /// <summary>True once the member serves clients again. While this property is false, the repair continues in the background.</summary>
+    /// <summary>True once the member serves clients again. False while the repair is still running in the background.</summary>
     [JsonIgnore]
     public bool IsDone => Stage == "done";
 }

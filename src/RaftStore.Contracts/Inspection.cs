@@ -18,7 +18,8 @@ public sealed record PrefixPage(long Revision, long Keys, IReadOnlyList<PrefixEn
 /// <param name="Revision">The revision that was measured. The measured revision may be older than the current revision, because results are cached.</param>
 /// <param name="Keys">The number of keys with the requested prefix.</param>
 /// <param name="Bytes">The total size of the keys and values with the requested prefix.</param>
-/// <param name="Entries">The 20 largest keys and prefixes, largest first. Path segments that all keys have in common are skipped.</param>
+/// <param name="Entries">The 20 largest keys and prefixes, largest first. If all keys begin with the same path segments, the entries are taken from the level
+/// below those segments.</param>
 public sealed record PrefixSizes(long Revision, long Keys, long Bytes, IReadOnlyList<PrefixEntry> Entries);
 
 /// <summary>The response to <c>GET /v1/traffic</c>: estimates for the requests that one node has served recently.</summary>
@@ -43,7 +44,7 @@ public sealed record ClusterEventList(IReadOnlyList<ClusterEvent> Events);
 /// <summary>An election or a membership change, as one node saw it.</summary>
 /// <param name="Time">When the node observed the event, according to the node's clock.</param>
 /// <param name="AgeMs">The age of the event. The age is correct even if the wall clock is wrong.</param>
-/// <param name="Kind"><c>started</c>, <c>leader-elected</c>, <c>leader-lost</c>, <c>leader-regained</c>, <c>stepped-down</c>, <c>member-added</c>,
+/// <param name="Kind">One of <c>started</c>, <c>leader-elected</c>, <c>leader-lost</c>, <c>leader-regained</c>, <c>stepped-down</c>, <c>member-added</c>,
 /// <c>member-promoted</c> or <c>member-removed</c>.</param>
 /// <param name="MemberId">The id of the member that the event is about.</param>
 /// <param name="Member">That member's name.</param>
@@ -55,7 +56,8 @@ public sealed record ClusterEvent(DateTimeOffset Time, long AgeMs, string Kind, 
 public sealed record LockList(IReadOnlyList<LockQueueInfo> Locks, bool More = false);
 
 /// <summary>A lock with its holder and its waiters.</summary>
-/// <param name="Api"><c>http</c>, or <c>etcd</c> for a lock or an election of etcd's clients.</param>
+/// <param name="Api">The API through which the lock was requested: <c>http</c> or <c>etcd</c>. Elections held by etcd clients are also listed as <c>etcd</c>
+/// locks.</param>
 /// <param name="Token">The holder's fencing token. For an <c>etcd</c> lock, the token is the create revision of the holder's key.</param>
 /// <param name="Waiting">The number of waiters.</param>
 /// <param name="Waiters">The first 10 waiters, in order.</param>
@@ -63,7 +65,7 @@ public sealed record LockQueueInfo(string Name, string Api, long Token, LockClai
 
 /// <summary>The holder of a lock, or a waiter.</summary>
 /// <param name="Owner">The owner name from the request; may be empty. For an etcd client, the owner is the value stored in the client's lock key.</param>
-/// <param name="Lease">The id of the claim's lease, a string in JSON.</param>
+/// <param name="Lease">The id of the holder's or waiter's lease, a string in JSON.</param>
 /// <param name="Remaining">The time until the lease expires, as a duration.</param>
 public sealed record LockClaimInfo(
     string Owner,

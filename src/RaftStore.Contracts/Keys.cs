@@ -52,11 +52,12 @@ public sealed record ListResponse(long Revision, long Count, bool More = false, 
 /// <summary>The data of one server-sent event of <c>GET /v1/watch</c>.</summary>
 /// <param name="Revision">In <c>change</c> and <c>progress</c>: the revision up to which every change has been sent.</param>
 /// <param name="Events">In <c>change</c>: all changes of that revision, in the order of their operations.</param>
-/// <param name="Resume">The first revision that can still be watched. Set in the <c>compacted</c> and <c>lagging</c> events, which end the watch.</param>
+/// <param name="Resume">The first revision that can still be watched. Only the <c>compacted</c> and <c>lagging</c> events have this field, and both end the
+/// watch.</param>
 public sealed record WatchMessage(long Revision = 0, IReadOnlyList<WatchEvent>? Events = null, long Resume = 0);
 
 /// <summary>One change of one key.</summary>
-/// <param name="Type"><c>put</c>, <c>delete</c> or <c>expire</c>.</param>
+/// <param name="Type">One of <c>put</c>, <c>delete</c> or <c>expire</c>.</param>
 /// <param name="Item">The new item. After a deletion, the item has only the key and the revision of the deletion.</param>
 /// <param name="Prev">With <c>prev=true</c>: the replaced or deleted item, if there was one.</param>
 public sealed record WatchEvent(string Type, KvItem Item, KvItem? Prev = null);

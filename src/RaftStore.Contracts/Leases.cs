@@ -4,14 +4,16 @@ namespace RaftStore.Contracts;
 
 /// <summary>The body of <c>POST /v1/leases</c>.</summary>
 /// <param name="Ttl">How long the lease lives after each renewal: a duration of at least <c>1s</c>.</param>
-/// <param name="Id">A decimal number other than 0; absent to let the cluster choose one.</param>
+/// <param name="Id">The lease's id, a nonzero decimal number. If this field is omitted, the cluster chooses the id.</param>
 public sealed record GrantLeaseRequest(string Ttl, string? Id = null);
 
 /// <summary>A lease or a session.</summary>
 /// <param name="Id">A decimal number, a string in JSON.</param>
 /// <param name="Ttl">How long the lease lives after each renewal, as a duration.</param>
-/// <param name="Remaining">Only in reads: the time until the lease expires, as a duration. The value may be up to a second too high.</param>
-/// <param name="Encoding"><c>utf8</c> if all keys are valid UTF-8, otherwise <c>base64</c>. Set only if the request asked for UTF-8.</param>
+/// <param name="Remaining">The time until the lease expires, as a duration; set only when the lease is read. The remaining time may be overestimated by up to a
+/// second.</param>
+/// <param name="Encoding">The keys' encoding: <c>utf8</c> if all keys are valid UTF-8, otherwise <c>base64</c>. Set only if the request asked for
+/// UTF-8.</param>
 /// <param name="Keys">With <c>keys=true</c>: the lease's keys, in byte order.</param>
 /// <param name="More">True if the list of keys was truncated to <c>limit</c>.</param>
 public sealed record LeaseInfo(
@@ -29,15 +31,16 @@ public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases, bool? More = nul
 /// <summary>The body of <c>POST /v1/locks/{name}</c>.</summary>
 /// <param name="Ttl">The time to live of the lock's lease: a duration of at least <c>1s</c>.</param>
 /// <param name="Wait">How long to wait for the lock, as a duration; <c>0s</c> does not wait.</param>
-/// <param name="Owner">The caller's name. If a caller with this name already holds the lock, the existing token is returned.</param>
-/// <param name="Detached">True to respond at once, and stay in the queue without an open connection. A queued caller gets status 202 and token 0.</param>
+/// <param name="Owner">The caller's name. If the lock's current holder has the same name, the request returns the existing fencing token.</param>
+/// <param name="Detached">If true, the server responds at once, and the caller stays in the lock's queue without keeping a connection open. A queued caller
+/// gets status 202 and token 0.</param>
 public sealed record AcquireLockRequest(string Ttl = "10s", string Wait = "30s", string? Owner = null, bool? Detached = null);
 
 /// <summary>A lock that is held.</summary>
 /// <param name="Token">The fencing token for <c>RaftStore-Fence</c>. Each holder gets a higher token than the previous holder.</param>
 /// <param name="Lease">The id of the lease that the holder must renew, a string in JSON.</param>
-/// <param name="Owner">Only in reads: the holder's name; empty if the holder specified no name.</param>
-/// <param name="Waiting">Only in reads: the number of waiters.</param>
+/// <param name="Owner">The holder's name, which may be empty; set only when the lock is read.</param>
+/// <param name="Waiting">The number of waiters; set only when the lock is read.</param>
 public sealed record LockInfo(
     string Name,
     long Token,

@@ -5,11 +5,13 @@ namespace RaftStore.Contracts;
 /// <summary>The response to <c>GET /v1/status</c>: one node's own state. A node that is still starting responds with only a
 /// <see cref="StartupStatus"/>.</summary>
 /// <param name="Id">The node's member id, a decimal number.</param>
-/// <param name="Phase"><c>starting</c>, <c>forming</c> (bootstrap), <c>running</c>, <c>loading</c> (a snapshot), <c>quarantined</c> or <c>stopping</c>.</param>
-/// <param name="Role"><c>leader</c>, <c>follower</c>, <c>candidate</c>, <c>pre-candidate</c> or <c>learner</c>; absent until the node has started.</param>
+/// <param name="Phase">One of <c>starting</c>, <c>forming</c> (bootstrap), <c>running</c>, <c>loading</c> (a snapshot), <c>quarantined</c> or
+/// <c>stopping</c>.</param>
+/// <param name="Role">One of <c>leader</c>, <c>follower</c>, <c>candidate</c>, <c>pre-candidate</c> or <c>learner</c>; absent until the node has
+/// started.</param>
 /// <param name="Leader">The leader's name; null if the node knows none.</param>
 /// <param name="DurableIndex">The last entry synced to the node's disk.</param>
-/// <param name="FirstIndex">The first entry in memory.</param>
+/// <param name="FirstIndex">The index of the first log entry that the node holds in memory.</param>
 /// <param name="SnapshotIndex">The last entry in the newest snapshot; 0 if there is none.</param>
 /// <param name="Revision">The store's revision on this node. While a snapshot is loading, the fields from <c>revision</c> to <c>quota</c> are
 /// absent.</param>
@@ -25,8 +27,8 @@ namespace RaftStore.Contracts;
 /// <param name="Loading">Present only while the node loads a snapshot.</param>
 /// <param name="Divergence">Present only while the node is quarantined.</param>
 /// <param name="Repair">Present only while a quarantined node is being repaired.</param>
-/// <param name="StateHash">The state hash at the log index given by the <c>at</c> parameter; null if there is no hash yet. Without <c>at</c>, the index is the
-/// last applied multiple of 1,000.</param>
+/// <param name="StateHash">The state hash at the log index given by the <c>at</c> parameter; null if there is no hash yet. The default for <c>at</c> is the
+/// applied index, rounded down to a multiple of 1,000.</param>
 /// <param name="Detail">What the starting node is doing or waiting for; absent once it has started.</param>
 /// <param name="Time">The node's wall clock, in UTC.</param>
 public sealed record NodeStatus(
@@ -61,8 +63,8 @@ public sealed record NodeStatus(
     public int? LeaderPriority { get; init; }
 }
 
-/// <summary>A client whose requests wait for their fair share of an overloaded node.</summary>
-/// <param name="Client"><c>account NAME</c>, or <c>address IP</c> for a client without an account.</param>
+/// <summary>A client whose requests are queued because the node is overloaded.</summary>
+/// <param name="Client">The client's identity: <c>account NAME</c>, or <c>address IP</c> for a client without an account.</param>
 /// <param name="Level">The priority level: <c>writes</c>, <c>reads</c>, <c>scans</c> or <c>operators</c>.</param>
 /// <param name="Waiting">The number of waiting requests.</param>
 public sealed record QueuedClient(string Client, string Level, int Waiting);
@@ -91,9 +93,9 @@ public sealed record NodeQuota(long? UsedBytes = null, long? HistoryBytes = null
 public sealed record DiskSpace(long FreeBytes, long NeededBytes);
 
 /// <summary>A TLS certificate of a node.</summary>
-/// <param name="For"><c>clients</c> or <c>nodes</c>.</param>
+/// <param name="For">What the certificate is used for: <c>clients</c> or <c>nodes</c>.</param>
 /// <param name="NotAfter">When the certificate expires.</param>
-/// <param name="CaNotAfter">When a CA that the node depends on expires; absent if the node knows no CA.</param>
+/// <param name="CaNotAfter">The earliest expiry among the CAs that the node needs; absent if the node knows no CA.</param>
 public sealed record CertificateInfo(string For, DateTime NotAfter, DateTime? CaNotAfter = null);
 
 /// <summary>A node's memory.</summary>
@@ -111,7 +113,7 @@ public sealed record LoadProgress(long SnapshotIndex, long LoadedBytes, long Len
 
 /// <summary>The comparison of state hashes that put a node into quarantine.</summary>
 /// <param name="Index">The applied index at which the hashes differ.</param>
-/// <param name="HasMajority">True if a majority has <paramref name="OtherHash"/>.</param>
+/// <param name="HasMajority">True if a majority of the nodes reported <paramref name="OtherHash"/>.</param>
 public sealed record DivergenceInfo(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
 /// <summary>The hash of the replicated state, in hexadecimal. All nodes have the same hash at the same applied index.</summary>

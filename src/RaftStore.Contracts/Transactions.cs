@@ -6,8 +6,8 @@ namespace RaftStore.Contracts;
 /// <summary>The body of <c>POST /v1/txn</c>. The limits are 128 operations per branch, and 512 comparisons and operations in total.</summary>
 /// <param name="Compare">Conditions on the state before the transaction.</param>
 /// <param name="Success">The operations to run if all conditions hold.</param>
-/// <param name="Failure">The operations to run otherwise.</param>
-/// <param name="Encoding"><c>utf8</c> if keys and values are plain strings; absent for base64. Not allowed in a nested transaction.</param>
+/// <param name="Failure">The operations to run if a condition does not hold.</param>
+/// <param name="Encoding">Set to <c>utf8</c> if keys and values are plain strings; omit for base64. A nested transaction cannot set the encoding.</param>
 public sealed record TransactionRequest(
     IReadOnlyList<TransactionCompare>? Compare = null,
     IReadOnlyList<TransactionOperation>? Success = null,
@@ -34,10 +34,11 @@ public abstract record KeySelector
     public ReadOnlyMemory<byte>? End { get; init; }
 }
 
-/// <summary>A condition that must hold for every selected key. A range without keys counts as one key that does not exist.</summary>
-/// <param name="Target"><c>version</c>, <c>createRevision</c>, <c>modRevision</c>, <c>value</c>, <c>lease</c> or <c>exists</c>.</param>
-/// <param name="Op"><c>=</c>, <c>!=</c>, <c>&lt;</c> or <c>&gt;</c>.</param>
-/// <param name="Value">A string for <c>value</c> and <c>lease</c>, true or false for <c>exists</c>, otherwise a number.</param>
+/// <summary>A condition that must hold for every selected key. If the range is empty, the condition is evaluated as for a missing key.</summary>
+/// <param name="Target">The field to compare: <c>version</c>, <c>createRevision</c>, <c>modRevision</c>, <c>value</c>, <c>lease</c> or <c>exists</c>.</param>
+/// <param name="Op">The operator: <c>=</c>, <c>!=</c>, <c>&lt;</c> or <c>&gt;</c>.</param>
+/// <param name="Value">The value to compare with. Use a string if the target is <c>value</c> or <c>lease</c>, a Boolean if it is <c>exists</c>, and a number
+/// otherwise.</param>
 public sealed record TransactionCompare(string Target, string Op, JsonElement Value) : KeySelector;
 
 /// <summary>One operation of a transaction. Exactly one field is set.</summary>

@@ -9,11 +9,11 @@ namespace RaftStore.DataProtection;
 
 /// <summary>Loads the key ring under a lock, before the host's other services start.</summary>
 /// <remarks>Without the lock, instances that start together on an empty key ring would each create a key, and could reject each other's cookies for up to a
-/// day. Data Protection reloads the ring for an unknown key only in the first two minutes after startup.</remarks>
+/// day. An unknown key makes Data Protection reload the key ring, but only during the first two minutes after startup.</remarks>
 internal sealed partial class KeyRingInitializer(IOptions<KeyManagementOptions> options, IDataProtectionProvider protection, ILogger<KeyRingInitializer> log)
     : IHostedLifecycleService
 {
-    /// <summary>How long to wait for the lock. If its holder has died, the lock expires after 10 seconds.</summary>
+    /// <summary>How long to wait for the lock. The lock expires within 10 seconds if its holder dies.</summary>
     private static readonly TimeSpan LockWait = TimeSpan.FromSeconds(12);
 
     public async Task StartingAsync(CancellationToken cancellationToken)

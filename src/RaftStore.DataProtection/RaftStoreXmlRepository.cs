@@ -18,7 +18,8 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     : IXmlRepository
 #endif
 {
-    /// <summary>Longer friendly names are truncated. The names that Data Protection generates are about half this length.</summary>
+    /// <summary>The maximum length of an element's friendly name; longer names are truncated. Data Protection's own names are about half as long as this
+    /// limit.</summary>
     private const int MaxNameLength = 100;
 
     private const int HashBytes = 16;
@@ -36,7 +37,7 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     /// <summary>Takes the lock that instances hold while they first load the key ring.</summary>
     public async Task<ILockHandle?> TryLockAsync(TimeSpan wait, CancellationToken cancellationToken)
     {
-        // Do a read first, because a read fails within the client's timeout if the store is down. A lock request would keep waiting during an outage.
+        // Check with a read that the store is up. During an outage, a read times out, whereas a lock request keeps waiting.
         await client.GetRevisionAsync(cancellationToken).ConfigureAwait(false);
         return await client.Locks.TryAcquireAsync($"{prefix}lock", wait, cancellationToken).ConfigureAwait(false);
     }
@@ -60,8 +61,8 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     }
 
 #if NET9_0_OR_GREATER
-    /// <summary>Deletes in the caller's order, and stops at the first failure. Keeping that order ensures that a revocation is never deleted before the revoked
-    /// key.</summary>
+    /// <summary>Deletes in the caller's order, and stops at the first failure. Deleting in the caller's order ensures that a revocation is never deleted before
+    /// the revoked key.</summary>
     /// <returns>False if an element was changed meanwhile.</returns>
     /// <exception cref="RaftStoreException">A request failed.</exception>
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)

@@ -10,7 +10,7 @@ internal static class LockNames
     /// <summary>The store's limit.</summary>
     private const int MaxNameBytes = 1024;
 
-    /// <summary>The prefix of hashed names. A name that already has this prefix is hashed too, so that it cannot collide with a hashed name.</summary>
+    /// <summary>The prefix of hashed names. To prevent collisions, a user's lock name is always hashed if it begins with this prefix.</summary>
     private const string HashMarker = "sha256:";
 
     public static string ToStoreName(string prefix, string name)

@@ -17,7 +17,8 @@ public sealed class RaftStoreDistributedLock : IDistributedLock
     internal RaftStoreDistributedLock(string name, string storeName, ILockClient locks, LockOptions options) =>
         (Name, _storeName, _locks, _options) = (name, storeName, locks, options);
 
-    /// <summary>The name that the lock was created with. A handle's fence holds the name used in the store, which may be prefixed or hashed.</summary>
+    /// <summary>The name that the lock was created with. The name in the store may differ, because it may be prefixed or hashed. A handle's fence contains the
+    /// name in the store.</summary>
     public string Name { get; }
 
     /// <summary>Acquires the lock. By default, this method does not wait if the lock is held.</summary>

@@ -9,7 +9,7 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
 {
     private readonly ILockHandle _held;
 
-    // Releasing the lock cancels _held.Lost, but must not cancel HandleLostToken. This separate source has no timer, so it needs no disposal.
+    // Releasing the lock cancels _held.Lost, but must not cancel HandleLostToken. This CancellationTokenSource has no timer, so it needs no disposal.
     private readonly CancellationTokenSource _lost = new();
     private volatile bool _isDisposed;
 
@@ -19,15 +19,17 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
         held.Lost.UnsafeRegister(_ => OnLost(), null);
     }
 
-    /// <summary>Binds a write to this lock: pass it to <c>Txn().Fenced</c> or set <see cref="PutOptions.Fence"/>. The store refuses the write if the lock
-    /// has been lost or released. The fence also blocks writes from a paused process that has not noticed the loss yet.</summary>
+    /// <summary>The fence that makes a write conditional on holding this lock. Pass the fence to <c>Txn().Fenced</c>, or assign it to
+    /// <see cref="PutOptions.Fence"/>. The store refuses the write if the lock has been lost or released. The fence also blocks writes from a paused process
+    /// that has not noticed the loss yet.</summary>
     public Fence Fence => _held.Fence;
 
     /// <summary>A number that increases with each new holder of the lock. Another system can remember the highest token, and refuse lower tokens.</summary>
     public long FencingToken => _held.Fence.Token;
 
-    /// <summary>Cancelled if the lock cannot be renewed or the client is disposed of. The token is cancelled before anybody else can get the lock. But if an
-    /// operator revokes the lock, the token is cancelled at the next renewal. Disposing of this handle does not cancel the token.</summary>
+    /// <summary>Cancelled if the lock cannot be renewed or the client is disposed of. Unless the lock is revoked, this token is cancelled before anybody else
+    /// can get the lock. If an operator revokes the lock, the client notices only when it next tries to renew the lock. Disposing of this handle does not
+    /// cancel <see cref="HandleLostToken"/>.</summary>
     /// <exception cref="ObjectDisposedException">The handle was disposed of.</exception>
     public CancellationToken HandleLostToken
     {
@@ -35,7 +37,7 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
 
-            // Reading Lost checks the clock, so the result is right even if a pause has delayed the timers.
+            // The Lost property checks the clock itself, so it detects an expired lock even if a process pause has delayed the timers.
             if (_held.Lost.IsCancellationRequested && !_isDisposed)
             {
                 _ = _lost.CancelAsync();

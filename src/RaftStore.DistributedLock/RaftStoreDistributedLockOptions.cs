@@ -14,11 +14,11 @@ public sealed class RaftStoreDistributedLockOptions
     private const int MaxOwnerBytes = 900;
 
     /// <summary>A prefix that is added to every lock name in the store; at most 512 bytes of UTF-8. The user needs permission to write keys with this prefix.
-    /// The default is empty, so a name means the same lock as in <c>IRaftStoreClient.Locks</c> and <c>kvctl lock</c>.</summary>
+    /// By default there is no prefix, so this provider shares its lock names with <c>IRaftStoreClient.Locks</c> and <c>kvctl lock</c>.</summary>
     public string KeyPrefix { get; set; } = "";
 
-    /// <summary>How long a lock outlives a dead holder; from a second to a day. The default is 10 seconds. With less than 3 seconds, a holder may lose its
-    /// lock when the store's leader fails.</summary>
+    /// <summary>How long a lock stays held after its holder dies; from a second to a day. The default is 10 seconds. With less than 3 seconds, a holder may
+    /// lose its lock when the store's leader fails.</summary>
     public TimeSpan Ttl { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>A label that operators see, such as a host name; at most 900 bytes of UTF-8. Holders with the same label still exclude each other.</summary>

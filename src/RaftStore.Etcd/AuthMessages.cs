@@ -33,7 +33,8 @@ public sealed record UserAddOptions
     [ProtoMember(1)] public bool NoPassword { get; init; }
 }
 
-/// <summary>One message type for several etcd requests that name a user or a role. The fields of these requests are compatible.</summary>
+/// <summary>One message type for several etcd requests that name a user or a role. The requests can share a type because their protobuf fields are
+/// compatible.</summary>
 [ProtoContract]
 public sealed record AuthNameRequest
 {
@@ -94,7 +95,7 @@ public sealed record Permission
     [ProtoMember(2)] public ReadOnlyMemory<byte> Key { get; init; }
     [ProtoMember(3)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
 
-    /// <summary>Called by the serializer. etcd's Go client distinguishes an empty range end from a missing one.</summary>
+    /// <summary>Tells the serializer to omit an empty range end, because etcd's Go client treats an empty field differently from a missing field.</summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 }
 

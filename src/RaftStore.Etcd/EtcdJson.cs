@@ -26,7 +26,7 @@ internal static class EtcdJson
 
     /// <summary>Reads consecutive messages. Both <c>range_end</c> and <c>rangeEnd</c> are accepted. Unknown fields and nulls are ignored.</summary>
     /// <param name="json">UTF-8.</param>
-    /// <param name="maxCount">Input after this many messages is ignored.</param>
+    /// <param name="maxCount">The maximum number of messages to read. Any further input is ignored.</param>
     /// <exception cref="JsonException">A message is malformed.</exception>
     public static List<T> Read<T>(ReadOnlySpan<byte> json, int maxCount = 1)
     {

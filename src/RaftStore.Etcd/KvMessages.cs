@@ -128,7 +128,7 @@ public sealed record CompactionResponse
     [ProtoMember(1)] public ResponseHeader? Header { get; init; }
 }
 
-/// <summary>One message of a streamed range. Only the last message has the header, <c>more</c> and the count.</summary>
+/// <summary>One message of a streamed range. The header, the count and the <c>more</c> flag are set only in the stream's last message.</summary>
 [ProtoContract]
 public sealed record RangeStreamResponse
 {

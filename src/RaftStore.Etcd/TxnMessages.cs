@@ -73,8 +73,8 @@ public sealed record TxnRequest
     [ProtoMember(2)] public List<RequestOp>? Success { get; init; }
     [ProtoMember(3)] public List<RequestOp>? Failure { get; init; }
 
-    /// <summary>Counts the comparisons and operations of an encoded request, nested ones included, without decoding them. Counting stops at malformed bytes,
-    /// as decoding does.</summary>
+    /// <summary>Counts the comparisons and operations of an encoded request, nested ones included, without decoding them. Like the decoder, this method stops
+    /// at the first malformed bytes.</summary>
     internal static int CountParts(ReadOnlySequence<byte> encoded)
     {
         int parts = 0;

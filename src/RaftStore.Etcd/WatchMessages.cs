@@ -75,7 +75,7 @@ public sealed record WatchResponse
     [ProtoMember(7)] public bool Fragment { get; init; }
     [ProtoMember(11)] public List<Event>? Events { get; init; }
 
-    /// <summary>Pre-encoded events, which the server uses instead of <see cref="Events"/>. Each event is encoded as a separate response. Protobuf parses the
-    /// concatenated responses as a single response.</summary>
+    /// <summary>Pre-encoded events, which the server uses instead of <see cref="Events"/>. Each event is encoded as a separate response. The encoded events can
+    /// simply be concatenated, because protobuf merges consecutive messages into one.</summary>
     internal List<byte[]>? EncodedEvents { get; init; }
 }

@@ -9,6 +9,7 @@ public enum CompactionBlocker
     /// <summary>Time must pass: the oldest revision may be dropped once it is old enough.</summary>
     Time,
 
-    /// <summary>More entries must be applied. Some history is ready to be dropped, and every entry (even a no-op) drops a part.</summary>
+    /// <summary>Compaction is waiting for more log entries. Applying any entry, even a no-op, removes some of the history that is ready to be
+    /// dropped.</summary>
     Entries,
 }

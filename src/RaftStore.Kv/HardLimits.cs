@@ -1,6 +1,7 @@
 namespace RaftStore.Kv;
 
-/// <summary>The limits of the formats. The cluster's settings (<see cref="KvLimits"/>) can lower these limits, but not raise them.</summary>
+/// <summary>The fixed size limits of commands and results. The cluster's settings (<see cref="KvLimits"/>) can lower these limits, but not raise
+/// them.</summary>
 public static class HardLimits
 {
     /// <summary>The longest key, in bytes.</summary>

@@ -2,15 +2,17 @@ namespace RaftStore.Kv;
 
 /// <summary>A range of keys in byte order.</summary>
 /// <param name="Start">The start of the range, inclusive; empty to start with the first key.</param>
-/// <param name="End">The end of the range, exclusive; null for no end. An empty end differs from null: it makes the range empty.</param>
-/// <remarks>Prefer <see cref="From"/> and <see cref="Between"/>. Avoid <c>c ? end : null</c>: if <c>end</c> is a memory or an array, C# converts the null to an
-/// empty memory. That conversion turns an unbounded range into an empty range.</remarks>
+/// <param name="End">The end of the range, exclusive; null for no end. A zero-length end is not the same as null: a zero-length end makes the range
+/// empty.</param>
+/// <remarks>Prefer <see cref="From"/> and <see cref="Between"/>. Do not pass an expression like <c>c ? end : null</c> as the end. If <c>end</c> is a memory or
+/// an array, C# converts the null in that expression to an empty memory. An empty end makes the range empty instead of unbounded.</remarks>
 public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End)
 {
     /// <summary>Every key from <paramref name="start"/> onwards.</summary>
     public static KeyRange From(ReadOnlyMemory<byte> start) => new(start, null);
 
-    /// <summary>The keys from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive). Empty unless the end is above the start.</summary>
+    /// <summary>The keys from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive). The range is empty if the end is at or before the
+    /// start.</summary>
     public static KeyRange Between(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) => new(start, end);
 
     /// <summary>One key.</summary>
@@ -25,8 +27,8 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     /// <summary>Every key that begins with <paramref name="prefix"/>.</summary>
     public static KeyRange Prefix(ReadOnlyMemory<byte> prefix)
     {
-        // The range ends at the prefix with its last byte incremented. Trailing 0xFF bytes cannot be incremented, so they are removed first. If all bytes are
-        // 0xFF, the range has no end.
+        // To get the end of the range, increment the last byte of the prefix. Trailing 0xFF bytes cannot be incremented, so they are removed first. If all
+        // bytes are 0xFF, the range has no end.
         int kept = prefix.Length;
         while (kept > 0 && prefix.Span[kept - 1] == byte.MaxValue)
         {

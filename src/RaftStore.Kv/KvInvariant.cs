@@ -5,7 +5,7 @@ namespace RaftStore.Kv;
 /// <summary>The state machine violated one of its invariants. The node must stop, because its state may have diverged from the other nodes.</summary>
 public sealed class KvInvariantException(string message) : Exception(message);
 
-/// <summary>Checks the state machine's invariants, also in release builds. Use it only where the message is cheap to build or the check runs rarely. Invalid
+/// <summary>Checks the state machine's invariants, also in release builds. On hot paths, use this class only if the error message is cheap to build. Invalid
 /// input from clients and peers is refused long before these checks.</summary>
 internal static class KvInvariant
 {

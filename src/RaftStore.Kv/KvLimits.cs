@@ -5,8 +5,9 @@ namespace RaftStore.Kv;
 /// allowed range.</summary>
 public sealed record KvLimits
 {
-    /// <summary>The bytes charged to the quota for each version, in addition to its key and value. About half of this overhead covers the version's metadata
-    /// and its index and history slots. The other half reserves space for a tombstone, so that a full store has enough memory to delete everything.</summary>
+    /// <summary>The bytes charged to the quota for each version, in addition to its key and value. About half of the overhead pays for the version's metadata,
+    /// index entry and history entry. The rest of the overhead reserves space for a tombstone, so that a full store has enough memory to delete
+    /// everything.</summary>
     public const int VersionOverheadBytes = 80;
 
     /// <summary>The bytes charged to the quota for each tombstone.</summary>
@@ -49,8 +50,8 @@ public sealed record KvLimits
     /// history is dropped.</summary>
     public long MaxHistoryBytes => (EffectiveQuotaBytes / 100 * HistoryPercent) + (EffectiveQuotaBytes % 100 * HistoryPercent / 100);
 
-    /// <summary>The number of recent revisions that are kept regardless of age. Before rules version 3, these revisions are kept even if history is over its
-    /// limit.</summary>
+    /// <summary>The number of recent revisions that are kept regardless of age. Before rules version 3, this many revisions are kept even if history exceeds
+    /// its size limit.</summary>
     public long MinHistoryRevisions { get; init; } = 1000;
 
     /// <summary>True to refuse every put, as if the quota were reached. Deletes still work.</summary>

@@ -30,7 +30,7 @@ public enum KvStatus : byte
     /// comparison's zero-based index, and <see cref="KvResult.Previous"/> is the item that was compared.</summary>
     ComparisonFailed = 7,
 
-    /// <summary>There is no such lease, or it is another key's single-key lease; nothing changed.</summary>
+    /// <summary>The lease does not exist, or belongs exclusively to another key; nothing changed.</summary>
     LeaseNotFound = 8,
 
     /// <summary>The lease already exists; nothing changed.</summary>
@@ -51,7 +51,8 @@ public enum KvStatus : byte
     /// <summary>Too many idempotency keys are remembered; nothing changed.</summary>
     TooManyKeys = 14,
 
-    /// <summary>The idempotency key's result was discarded, or its session has ended. The store cannot detect a retry; nothing changed.</summary>
+    /// <summary>The idempotency key's result was discarded, or its session has ended. The store cannot tell whether the write already ran, so the write was
+    /// refused.</summary>
     SessionExpired = 15,
 
     /// <summary>The put asked to keep the key's value or lease, but the key does not exist; nothing changed.</summary>
@@ -115,10 +116,11 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 /// </remarks>
 public readonly record struct KvResult(KvStatus Status, long Revision, long Version, long Deleted, KvItem? Previous)
 {
-    /// <summary>The longest encoded result, in bytes: its items, and a header for each operation. Longer results are not forwarded.</summary>
+    /// <summary>The longest encoded result, in bytes: its items, and a header for each operation. A result above this size is not sent to another
+    /// node.</summary>
     public const int MaxBytes = HardLimits.MaxResultBytes + ((HardLimits.MaxPlainOperations + 1) * HeaderBytes);
 
-    /// <summary>The maximum nesting depth of parts: 128 transactions, a read in the innermost transaction, and that read's items.</summary>
+    /// <summary>The maximum nesting depth of a result: 128 levels of transactions, one level for a read, and one level for the read's items.</summary>
     internal const int MaxDepth = 130;
 
     /// <summary>The size of a result with one item, excluding the key and the value, in bytes.</summary>
@@ -148,7 +150,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// <summary>The lease that the command granted or renewed, if any.</summary>
     public LeaseGrant? Lease { get; init; }
 
-    /// <summary>The quota of a prefix that refused the write, or that the command set or removed; otherwise null.</summary>
+    /// <summary>The prefix quota that the write would have exceeded, or the prefix quota that the command set or removed. Null for all other results.</summary>
     public PrefixQuota? Quota { get; init; }
 
     /// <summary>The length of the encoded result in bytes.</summary>
@@ -168,7 +170,8 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         }
     }
 
-    /// <summary>Returns this result if its encoding fits in <paramref name="maxBytes"/>, otherwise a <see cref="KvStatus.ResultForgotten"/>.</summary>
+    /// <summary>Returns this result if its encoding fits in <paramref name="maxBytes"/>. If the result is too long, returns a short result with the status
+    /// <see cref="KvStatus.ResultForgotten"/>.</summary>
     public KvResult LimitTo(int maxBytes)
         => EncodedBytes <= maxBytes ? this : new KvResult(KvStatus.ResultForgotten, Revision, Status == KvStatus.ComparisonFailed ? 1 : 0, 0, null);
 

@@ -17,8 +17,8 @@ public enum KvSettingUnit
 }
 
 /// <summary>One of the cluster's settings: its name, its range, and its field in <see cref="KvLimits"/>.</summary>
-/// <remarks>Ids and ranges are part of format 1 of the settings command: a node with different ranges would apply the same entry differently. Allowing more
-/// values for a setting needs a new rules version; see <see cref="RulesFor"/>.</remarks>
+/// <remarks>Each setting's id and allowed range are part of the settings command's format. Nodes that allowed different ranges would apply the same entry
+/// differently. Allowing more values for a setting needs a new rules version; see <see cref="RulesFor"/>.</remarks>
 public sealed class KvSetting
 {
     private readonly Func<KvLimits, long> _read;
@@ -99,7 +99,7 @@ public sealed class KvSetting
     /// <summary>True if the setting may have that value.</summary>
     public bool Allows(long value) => (value >= Min && value <= Max) || (AllowsNone && value == KvLimits.None);
 
-    /// <summary>The minimum rules version for proposing this value. Builds that do not support that version cannot read the value.</summary>
+    /// <summary>The minimum rules version for proposing this value. A build that supports only older rules versions cannot read the value.</summary>
     public RulesVersion RulesFor(long value) => Name == "keyBytesMax" && value > HardLimits.MaxKeyBytesBeforeV4 ? RulesVersion.V4
         : IsAutomatic || value == KvLimits.None ? RulesVersion.V3 : RulesVersion.V1;
 

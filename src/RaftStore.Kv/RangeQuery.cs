@@ -15,7 +15,7 @@ public enum RangeSortOrder : byte
     /// <summary>By the revision of the key's last change.</summary>
     ModRevision = 3,
 
-    /// <summary>By value, in byte order.</summary>
+    /// <summary>Sorts the items by value, in byte order.</summary>
     Value = 4,
 }
 
@@ -24,7 +24,7 @@ public enum RangeSortOrder : byte
 /// <param name="Max">The highest revision; inclusive.</param>
 public readonly record struct RevisionBounds(long Min, long Max)
 {
-    /// <summary>True if a revision is within the bounds.</summary>
+    /// <summary>True if a revision is between the minimum and the maximum.</summary>
     internal bool Allow(long revision) => revision >= Min && (Max == 0 || revision <= Max);
 }
 

@@ -31,7 +31,7 @@ internal static class RangeQueryCodec
     private const int HeaderBytes = NumbersAt + (NumberCount * sizeof(long));
 
     /// <summary>Encodes a query.</summary>
-    /// <exception cref="ArgumentException">A bound is longer than any key can be.</exception>
+    /// <exception cref="ArgumentException">The range's start or end exceeds the maximum key length.</exception>
     internal static byte[] Encode(in RangeQuery query)
     {
         ReadOnlySpan<byte> start = query.Range.Start.Span;

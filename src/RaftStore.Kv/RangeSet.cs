@@ -24,7 +24,7 @@ internal sealed class RangeSet
         _parts = [.. parts];
     }
 
-    /// <summary>No key is empty, so a range from the key <c>0x00</c> is the same as a range without a start.</summary>
+    /// <summary>The smallest possible key is <c>0x00</c>, so a range that starts at <c>0x00</c> equals a range with no lower bound.</summary>
     private static KeyRange FromFirstKey(KeyRange range) => range.Start.Span is [0] ? range with { Start = default } : range;
 
     /// <summary>True if the set contains the key.</summary>

@@ -24,7 +24,7 @@ public enum AdminResult
     /// <summary>The requested name or peer address belongs to another member (<see cref="AdminOutcome.Member"/>).</summary>
     NameOrAddressTaken = 6,
 
-    /// <summary>Another data directory has claimed the member's id.</summary>
+    /// <summary>A node with a different data directory already uses the member's id.</summary>
     ClaimedByAnother = 7,
 
     /// <summary>The member is already a voter, or is a read replica.</summary>

@@ -2,7 +2,7 @@ namespace RaftStore.Node;
 
 /// <summary>The state at one applied entry, captured in constant time. Any thread can later write this state to a snapshot.</summary>
 /// <param name="Reader">Reads the state, and pins the state's versions in memory until this record is disposed.</param>
-/// <param name="Metadata">Describes the state; the snapshot's length is not known yet.</param>
+/// <param name="Metadata">The snapshot's metadata, except for the length, which is not known yet.</param>
 /// <param name="Dropped">Cancelled when the node drops its state to load a snapshot. Once this token is cancelled, reads fail.</param>
 public sealed record CapturedState(KvReader Reader, SnapshotMetadata Metadata, CancellationToken Dropped) : IDisposable
 {

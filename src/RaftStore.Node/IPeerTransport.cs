@@ -6,7 +6,7 @@ public enum PeerChannel
     /// <summary>Small, urgent messages: heartbeats, votes, read confirmations and acknowledgements.</summary>
     Control = 0,
 
-    /// <summary>AppendEntries, forwarded requests and their results.</summary>
+    /// <summary>Carries AppendEntries messages, forwarded writes, and the results of those writes.</summary>
     Bulk = 1,
 
     /// <summary>Chunks of snapshots.</summary>
@@ -26,9 +26,9 @@ public interface IPeerTransport
     void Follow(Configuration configuration);
 }
 
-/// <summary>One frame: an encoded head, followed by sealed batches that are sent without being copied.</summary>
+/// <summary>One frame: an encoded head, followed by batches of log entries that are sent without being copied.</summary>
 /// <param name="Head">The start of the frame, with its length and checksum. The checksum covers only the head; each batch has its own checksum.</param>
-/// <param name="Batches">The batches after the head; usually empty.</param>
+/// <param name="Batches">The batches of log entries that follow the frame's head; most frames have none.</param>
 public readonly record struct PeerFrame(ReadOnlyMemory<byte> Head, System.Collections.Immutable.ImmutableArray<EntryBatch> Batches)
 {
     /// <summary>The length of the whole frame in bytes.</summary>

@@ -4,8 +4,8 @@ namespace RaftStore.Node;
 /// program. Only a program that owns the process passes an implementation to <see cref="Runtime.NodeRuntime"/>.</summary>
 public interface IProcessTuning
 {
-    /// <summary>Called on the snapshot thread after the node has dropped its state, and before it loads a snapshot. Few objects are alive at this point, so a
-    /// full collection is quick. This method may block.</summary>
+    /// <summary>Called on the snapshot thread after the node has dropped its state, and before it loads a snapshot. A full garbage collection is quick without
+    /// the state, because few objects are alive. This method may block.</summary>
     void CollectGarbage();
 
     /// <summary>Called four times a second on the thread pool, one call at a time. This method must not throw.</summary>

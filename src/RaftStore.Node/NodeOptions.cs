@@ -32,28 +32,28 @@ public sealed record NodeOptions
     /// instead.</summary>
     public long SnapshotLogBytes { get; init; } = 256L << 20;
 
-    /// <summary>The replay cost that triggers a snapshot, in <see cref="KvStore.Steps"/>. Log size alone does not bound replay time, because one short entry
-    /// may take millions of steps. The threshold is at least half the number of key versions in the store, because below that a snapshot would not speed up a
-    /// restart. During a burst of writes, the threshold is four times as high.</summary>
+    /// <summary>A snapshot is taken once replaying the log would take this much work, as counted by <see cref="KvStore.Steps"/>. Log size alone does not bound
+    /// replay time, because one short entry may change millions of keys. In a large store, the threshold is raised to half the number of key versions. Taking a
+    /// snapshot any earlier would not speed up a restart. During a burst of writes, the threshold is four times as high.</summary>
     public long SnapshotSteps { get; init; } = 400_000;
 
     /// <summary>The largest quota that fits in this node's memory, in bytes; 0 if this node does not influence the cluster's quota.</summary>
     public long MemoryQuotaBytes { get; init; }
 
-    /// <summary>The store's memory limit in bytes. Above this limit, the node stops applying entries until the memory of dropped key versions is
-    /// reclaimed.</summary>
+    /// <summary>The store's memory limit in bytes. While the store exceeds this limit, the node applies no entries until it has freed the key versions that
+    /// compaction dropped.</summary>
     public long MaxStoreBytes { get; init; } = long.MaxValue;
 
     /// <summary>The size of a snapshot chunk on the wire, in bytes. The leader allocates a buffer for every chunk. Keep chunks small enough to avoid the large
     /// object heap, which only a full collection frees.</summary>
     public int SnapshotChunkBytes { get; init; } = 64 << 10;
 
-    /// <summary>The maximum snapshot bytes to read or write per second. The throttle leaves disk and CPU capacity for client writes.</summary>
+    /// <summary>The maximum snapshot bytes to read or write per second. Throttling snapshots leaves disk and CPU capacity for client writes.</summary>
     public long SnapshotBytesPerSecond { get; init; } = 64L << 20;
 
-    /// <summary>On a full disk, puts are refused once the log has fewer free bytes than this. The reserve is for deletions, compactions and settings. A
-    /// follower whose disk fills up also uses the reserve for in-flight entries. The default is enough for tens of thousands of deletions, or for all entries
-    /// that a leader can have in flight to one follower.</summary>
+    /// <summary>On a full disk, puts are refused once the log has fewer free bytes than this. The reserved log space lets clients still delete keys, compact
+    /// history and change settings. A follower whose disk fills up also uses the reserve for in-flight entries. The default is enough for tens of thousands of
+    /// deletions, or for all entries that a leader can have in flight to one follower.</summary>
     public long LogReserveBytes { get; init; } = 16L << 20;
 
     /// <summary>Receives the node's measurements and spans; null to measure nothing.</summary>

@@ -47,14 +47,15 @@ public sealed record NodeStatus
     /// <summary>True once an applied entry has permanently removed this node from the cluster.</summary>
     public bool IsRemoved => AppliedConfiguration.WasRemoved(Id);
 
-    /// <summary>The time up to which the local state is known to be current, in milliseconds on the node's clock; -1 if unknown. Local reads see every write
-    /// that was committed before this time.</summary>
+    /// <summary>When this node's state was last known to be up to date, in milliseconds on the node's clock; -1 if unknown. Local reads see every write that
+    /// was committed before this time.</summary>
     public required long FreshAsOfMs { get; init; }
 
     /// <summary>How long the last 1,024 log writes took, including their syncs.</summary>
     public required SyncLatency SyncLatency { get; init; }
 
-    /// <summary>True while a log write has been pending for the maximum election timeout. <see cref="SyncLatency"/> counts only completed writes.</summary>
+    /// <summary>True while a log write has been pending for the maximum election timeout. A stuck write does not show in <see cref="SyncLatency"/>, which
+    /// counts only completed writes.</summary>
     public bool IsDiskStuck { get; init; }
 
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
@@ -66,7 +67,8 @@ public sealed record NodeStatus
     /// <summary>The last damaged snapshot found on this node's disk; null if there was none. A new snapshot replaces the damaged file.</summary>
     public DamagedSnapshot? DamagedSnapshot { get; init; }
 
-    /// <summary>The last damage found in this node's log on disk; null if there was none. A snapshot replaces the damaged part.</summary>
+    /// <summary>The last damage found in this node's log on disk; null if there was none. The node takes a snapshot, so that it no longer needs the damaged
+    /// entries.</summary>
     public DamagedLog? DamagedLog { get; init; }
 
     /// <summary>The snapshot that is being loaded; null if no load is in progress.</summary>
@@ -105,7 +107,7 @@ public sealed record NodeStatus
     public required bool HasMemory { get; init; }
 }
 
-/// <summary>A damaged snapshot received from another node. This node requests the snapshot again.</summary>
+/// <summary>A damaged snapshot received from another node. This node asks the sender to resend the damaged snapshot.</summary>
 /// <param name="Sender">The leader that sent the snapshot.</param>
 /// <param name="LastIncluded">The last entry in the snapshot.</param>
 /// <param name="Reason">What is wrong with the snapshot.</param>
@@ -118,7 +120,7 @@ public sealed record DamagedSnapshot(EntryId LastIncluded, string Reason);
 
 /// <summary>Damage in this node's log on disk, detected while reading entries for a follower. The damaged entries are already applied, so a snapshot replaces
 /// them.</summary>
-/// <param name="BeforeIndex">A log index; the damaged entries are somewhere before it.</param>
+/// <param name="BeforeIndex">The damaged entries are somewhere before this log index.</param>
 /// <param name="Reason">The file, and what is wrong with it.</param>
 public sealed record DamagedLog(long BeforeIndex, string Reason);
 

@@ -12,7 +12,7 @@ public enum RepairStage
     /// <summary>Receiving the leader's snapshot.</summary>
     Receiving,
 
-    /// <summary>The snapshot is complete, checked and durable, and is being loaded. The node's own state is gone.</summary>
+    /// <summary>The snapshot is complete, checked and durable, and is being loaded. The node has already dropped its corrupt state.</summary>
     Loading,
 
     /// <summary>The leader's state is loaded; the quarantine mark is being removed.</summary>

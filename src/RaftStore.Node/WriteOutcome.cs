@@ -43,10 +43,12 @@ public enum RefusalReason
     /// <summary>The deadline passed.</summary>
     TimedOut,
 
-    /// <summary>The command exceeds the quota of the node that received it. The server checks the quota before the replica sees the command.</summary>
+    /// <summary>The command would take the store over this node's own size limit (<c>--quota</c>). The server checks the node's quota before it passes a
+    /// command to the replica.</summary>
     NodeQuota,
 
-    /// <summary>The command needs a newer rules version, which some members may not support. The server checks the version before proposing.</summary>
+    /// <summary>The command needs a newer rules version, which some members may not support. The server checks the rules version before it proposes a
+    /// command.</summary>
     OldRules,
 }
 

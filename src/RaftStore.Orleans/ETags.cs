@@ -5,7 +5,7 @@ namespace RaftStore.Orleans;
 /// <summary>An ETag is a key's mod revision in decimal. Revisions are never reused, not even after a deletion or a restore.</summary>
 internal static class ETags
 {
-    /// <summary>No key ever has this revision.</summary>
+    /// <summary>A revision so high that no key ever has it.</summary>
     private const long Unreachable = long.MaxValue;
 
     public static string Of(long revision) => revision.ToString(CultureInfo.InvariantCulture);

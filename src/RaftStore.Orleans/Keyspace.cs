@@ -3,7 +3,7 @@ using System.Text;
 
 namespace RaftStore.Orleans;
 
-/// <summary>The keys below one prefix. Names are joined with slashes, and escaped so that different names never give the same key.</summary>
+/// <summary>Builds store keys that share one prefix. Names are joined with slashes, and escaped so that different names never give the same key.</summary>
 internal readonly struct Keyspace(StoreBytes prefix)
 {
     /// <summary>Names longer than this are replaced by their hash. The limit ensures that a key fits in a 32 KiB HTTP request line, even if every byte is

@@ -4,7 +4,8 @@ using Orleans.Providers;
 using Orleans.Storage;
 using RaftStore.Orleans;
 
-// Registers the providers for "ProviderType": "RaftStore" in the configuration. Aspire derives this name from the type name RaftStoreResource.
+// Registers the providers for "ProviderType": "RaftStore" in the configuration. Aspire derives the provider type "RaftStore" from the class name
+// RaftStoreResource.
 [assembly: RegisterProvider("RaftStore", "Clustering", "Silo", typeof(ClusteringProviderBuilder))]
 [assembly: RegisterProvider("RaftStore", "Clustering", "Client", typeof(ClusteringProviderBuilder))]
 [assembly: RegisterProvider("RaftStore", "Reminders", "Silo", typeof(ReminderProviderBuilder))]
@@ -46,7 +47,7 @@ internal sealed class GrainStorageProviderBuilder : IProviderBuilder<ISiloBuilde
 /// <summary>A provider's section of the configuration.</summary>
 internal static class ProviderConfigSection
 {
-    /// <summary>The name that all Orleans providers use for the key of their client. Aspire sets it.</summary>
+    /// <summary>The setting that selects a keyed client service; all Orleans providers use this name. Aspire fills in the setting.</summary>
     private const string ServiceKey = "ServiceKey";
 
     /// <exception cref="OrleansConfigurationException">The section has an unknown setting.</exception>

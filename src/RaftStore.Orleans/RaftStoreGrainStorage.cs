@@ -4,7 +4,7 @@ using Orleans.Storage;
 
 namespace RaftStore.Orleans;
 
-/// <summary>The grain state of one service, at <c>state/SERVICE/GRAIN-TYPE/GRAIN-KEY/STATE-NAME</c>. The value is the serializer's output.</summary>
+/// <summary>The grain state of one service, at <c>state/SERVICE/GRAIN-TYPE/GRAIN-KEY/STATE-NAME</c>. Each key holds one serialized grain state.</summary>
 /// <remarks><see cref="InconsistentStateException"/> always means that nothing was written. A write with an unknown outcome throws another exception and
 /// keeps the old ETag. If a write with an unknown outcome was in fact applied, the next write fails its ETag check, and Orleans reactivates the grain from the
 /// store.</remarks>
@@ -26,7 +26,8 @@ internal sealed class RaftStoreGrainStorage(
             return;
         }
 
-        // Deserialize before setting the ETag. If the ETag were set first, a grain that failed to read its state could overwrite that state.
+        // Set the ETag only after the state has been deserialized. If the ETag were set first, a grain that failed to read its state could overwrite that
+        // state.
         grainState.State = RunSerializer(key, () => serializer.Deserialize<T>(stored.Value.Memory));
         (grainState.ETag, grainState.RecordExists) = (ETags.Of(stored.ModRevision), true);
     }

@@ -1,6 +1,7 @@
 namespace RaftStore.Orleans;
 
-/// <summary>A provider's call to the store failed. Orleans can send this exception to a grain's caller, but not a <see cref="RaftStoreException"/>.</summary>
+/// <summary>A provider's call to the store failed. Unlike <see cref="RaftStoreException"/>, this exception can be serialized and sent to a grain's
+/// caller.</summary>
 /// <param name="code">What went wrong.</param>
 /// <param name="outcome">Whether the write was applied.</param>
 /// <param name="message">What went wrong, in one line.</param>

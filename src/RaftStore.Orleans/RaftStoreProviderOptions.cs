@@ -13,8 +13,8 @@ public abstract class RaftStoreProviderOptions
     /// <summary>The prefix of every key, which must not be empty. The default is <c>orleans/</c>. Providers may share a prefix.</summary>
     public string KeyPrefix { get; set; } = "orleans/";
 
-    /// <summary>The key under which the <see cref="IRaftStoreClient"/> is registered. The default, null, selects the client without a key.
-    /// In Orleans' configuration, this option is called <c>ServiceKey</c>.</summary>
+    /// <summary>The key under which the <see cref="IRaftStoreClient"/> is registered. The default is null, which selects the client that is registered without
+    /// a service key. In Orleans' configuration, this option is called <c>ServiceKey</c>.</summary>
     public object? ClientKey { get; set; }
 
     /// <summary>Validates the options, and resolves the RaftStore client from the services.</summary>

@@ -49,8 +49,8 @@ public readonly record struct EntryId(long Index, long Term)
     /// <summary>The position before the first entry.</summary>
     public static readonly EntryId Zero;
 
-    /// <summary>Compares two logs by their last entries. True if this entry's log is at least as up-to-date as that of <paramref name="other"/>: it has a later
-    /// term, or the same term and at least the same length (thesis §3.6.1).</summary>
+    /// <summary>Compares two logs by their last entries. Returns true if this entry has a later term than <paramref name="other"/>, or the same term and an
+    /// index at least as high (thesis §3.6.1).</summary>
     public bool IsAtLeastAsUpToDateAs(EntryId other) => Term != other.Term ? Term > other.Term : Index >= other.Index;
 
     /// <summary><c>index/term</c>.</summary>
@@ -58,12 +58,12 @@ public readonly record struct EntryId(long Index, long Term)
 }
 
 /// <summary>The persistent state in Raft's Figure 2, except the log. Term and vote change together, atomically.</summary>
-/// <param name="Term">currentTerm: the latest term this node has seen; it never decreases.</param>
+/// <param name="Term">The latest term that this node has seen (Raft's currentTerm), which never decreases.</param>
 /// <param name="VotedFor">The candidate that got this node's vote in <paramref name="Term"/>, or <see cref="NodeId.None"/>.</param>
 public readonly record struct HardState(long Term, NodeId VotedFor);
 
-/// <summary>Identifies one <see cref="State.PersistRequest"/>. Finished writes are reported by token, not by log index. An index would be ambiguous, because
-/// the entry at that index may be replaced while the write is in progress.</summary>
+/// <summary>Identifies one <see cref="State.PersistRequest"/>. Finished writes are reported by token, not by log index. A log index cannot identify a write,
+/// because the entry at that index may be replaced while the write is in progress.</summary>
 public readonly record struct PersistToken(long Value);
 
 /// <summary>Identifies one request for a read index. The caller chooses the id and never reuses it, not even for a retry.</summary>

@@ -13,7 +13,8 @@ public sealed class RaftInvariantException : Exception
     }
 }
 
-/// <summary>Checks safety rules in every build. The checks catch bugs in RaftStore. Bad input from peers and clients is rejected much earlier.</summary>
+/// <summary>Checks safety rules in every build. The checks catch bugs in RaftStore. Invalid input from peers and clients is rejected before it can reach an
+/// invariant check.</summary>
 public static class Invariant
 {
     /// <summary>Throws if the rule is violated.</summary>

@@ -1,7 +1,7 @@
 namespace RaftStore.Raft;
 
 /// <summary>This node's log lacks entries that it reported to the current leader as durable. The node's disk was restored from an older copy, or has lost
-/// synced data. The node must stop, because its vote could help elect a leader that lacks those entries too.</summary>
+/// synced data. A node that has lost entries must stop, because it could vote for a leader that lacks committed entries.</summary>
 /// <remarks>The loss can be detected only until the leader changes, because the next leader does not know what this node reported.</remarks>
 public sealed class LostEntriesException : Exception
 {

@@ -41,8 +41,8 @@ public sealed class RaftOptions
     /// <summary>Maximum unacknowledged bytes of entries in flight to one follower.</summary>
     public long MaxInflightBytes { get; init; } = 8L << 20;
 
-    /// <summary>Maximum number of AppendEntries messages in transit to one follower. A write that finds the window full waits for up to one more
-    /// round trip. The default allows 10,000 messages per second to a follower that is 100 ms away.</summary>
+    /// <summary>Maximum number of AppendEntries messages in transit to one follower. When the limit is reached, a new write is delayed by up to one round trip.
+    /// The default allows 10,000 messages per second to a follower that is 100 ms away.</summary>
     public int MaxInflightMessages { get; init; } = 1024;
 
     /// <summary>Maximum number of ReadIndex requests waiting for confirmation. Any number of client reads can share one request.</summary>

@@ -105,7 +105,8 @@ public sealed class RaftStoreServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Reloads the certificate files now. The server also notices changes by itself. An invalid file is logged and ignored.</summary>
+    /// <summary>Reloads the certificate files now. The server also reloads certificate files automatically when they change. An invalid file is logged and
+    /// ignored.</summary>
     public void ReloadCertificates()
     {
         foreach (TlsFiles files in _host.Certificates)
@@ -126,7 +127,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
     /// <summary>Like <see cref="StopAsync"/>, but does not rethrow a fatal error.</summary>
     public async ValueTask DisposeAsync() => await StopAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-    /// <summary>Starts a server for a program that owns its process.</summary>
+    /// <summary>Starts a standalone server, which does not share its process with a host application.</summary>
     /// <param name="onFatal">Called on the failing thread before anything is cleaned up, so the callback also works when memory has run out.</param>
     internal static async Task<RaftStoreServer> StartAsync(
         ServerSettings settings, ILoggerFactory loggers, IFileSystem files, IProcessTuning? tuning, Action<Exception>? onFatal, CancellationToken cancellation)
@@ -224,8 +225,8 @@ public sealed class RaftStoreServer : IAsyncDisposable
 
     private async Task ShutDownAsync()
     {
-        // Transfer leadership while the last requests finish, so that the clients of the other nodes hardly notice. After a fatal error, skip the transfer and
-        // abort the requests.
+        // Transfer leadership while the last requests finish, so that the clients of the other nodes hardly notice. After a fatal error, skip the leadership
+        // transfer and abort the open requests.
         bool hasFailed = _failure is not null;
         Task transfer = hasFailed ? Task.CompletedTask : _host.TransferLeadershipAsync();
         await _app.StopAsync(new CancellationToken(canceled: hasFailed));

@@ -11,19 +11,20 @@ public sealed class RaftStoreServerOptions
     /// <summary>The node's data directory, created if it is missing (<c>--data</c>). Only one server at a time can use the directory.</summary>
     public required string DataDirectory { get; init; }
 
-    /// <summary>The node's name: 1 to 63 letters, digits, '.', '_' or '-' (<c>--name</c>). Required with several members; defaults to <c>n1</c>.</summary>
+    /// <summary>The node's name: 1 to 63 letters, digits, '.', '_' or '-' (<c>--name</c>). The name is required in a cluster with several members, and
+    /// otherwise defaults to <c>n1</c>.</summary>
     public string? Name { get; init; }
 
     /// <summary>Where to serve clients, as <c>http://ADDRESS:PORT</c> (<c>--listen</c>). Port 0, the default, picks a free port. In a cluster with several
-    /// members, the port must be fixed.</summary>
+    /// members, the URL must specify a port other than 0.</summary>
     public string ListenUrl { get; init; } = "http://127.0.0.1:0";
 
     /// <summary>The address to listen on for peers, as <c>ADDRESS:PORT</c> (<c>--peer-listen</c>). Defaults to this node's entry in
     /// <see cref="InitialCluster"/>, or else to a free loopback port.</summary>
     public string? PeerListenAddress { get; init; }
 
-    /// <summary>The initial members of a new cluster, including this node (<c>--cluster</c>). Maps each name to a peer address, as <c>HOST:PORT</c>. Null for a
-    /// one-node cluster.</summary>
+    /// <summary>The initial members of a new cluster, including this node (<c>--cluster</c>). Maps each name to a peer address, as <c>HOST:PORT</c>. Leave this
+    /// option null for a single-node cluster.</summary>
     public IReadOnlyDictionary<string, string>? InitialCluster { get; init; }
 
     /// <summary>The node's failure domain, such as an availability zone (<c>--zone</c>): 1 to 63 letters, digits, '.', '_' or '-'. Null for none.</summary>
@@ -32,7 +33,7 @@ public sealed class RaftStoreServerOptions
     /// <summary>Leadership moves to a healthy voter with the highest priority (<c>--leader-priority</c>): -1,000,000 to 1,000,000; 0 by default.</summary>
     public int LeaderPriority { get; init; }
 
-    /// <summary>True to join as a read replica, which never votes (<c>--read-replica</c>). Needs <c>join</c> or <c>discover</c> in
+    /// <summary>True to join as a read replica, which never votes (<c>--read-replica</c>). A read replica also needs the <c>join</c> or <c>discover</c> flag in
     /// <see cref="Flags"/>.</summary>
     public bool IsReadReplica { get; init; }
 
@@ -44,7 +45,8 @@ public sealed class RaftStoreServerOptions
     /// option. <c>docs/reference/flags.md</c> lists the flags.</summary>
     public IDictionary<string, string> Flags { get; init; } = new Dictionary<string, string>();
 
-    /// <summary>The data directory's file system; null for <see cref="FileSystems.Default"/>. Certificates and the audit log use the real disk.</summary>
+    /// <summary>The data directory's file system; null for <see cref="FileSystems.Default"/>. Certificate files and the audit log always use the operating
+    /// system's file system.</summary>
     public IFileSystem? FileSystem { get; init; }
 
     /// <summary>The factory for the server's loggers; by default nothing is logged. The loggers must not block, because the node's event loop calls them. The

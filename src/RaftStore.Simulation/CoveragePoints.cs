@@ -183,6 +183,7 @@ public static class CoveragePoints
         "watch waited for a node that was behind it",
     ];
 
-    /// <summary>The points that must be reached in a batch of runs. A missed point means that the faults are not working as intended.</summary>
+    /// <summary>The coverage points that a batch of runs must reach. If the batch misses a coverage point, fault injection is not working as
+    /// intended.</summary>
     public static IReadOnlyList<string> Expected { get; } = [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModelAndWatches];
 }

@@ -13,7 +13,7 @@ public static class SeedBatchRunner
     /// <param name="replay">The command that replays a seed; the seed is appended to it.</param>
     /// <returns>0 on success; 6 if a seed broke a rule, or if a batch of at least <see cref="CoveragePoints.MinSeeds"/> runs missed a coverage point.</returns>
     /// <exception cref="ArgumentOutOfRangeException">The seed range is invalid.</exception>
-    /// <exception cref="OperationCanceledException">The batch was cancelled. Thrown after the current runs have ended.</exception>
+    /// <exception cref="OperationCanceledException">The batch was cancelled. The exception is thrown only after the runs in progress have ended.</exception>
     public static int Run(ulong first, ulong count, TextWriter output, TextWriter progress, string replay, CancellationToken cancellationToken = default)
         => Run(first, count, output, progress, replay, seed => Simulator.Run(seed), cancellationToken);
 

@@ -10,8 +10,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation;
 
-/// <summary>One run: machines, network, clients and nemesis on one event heap. The first phase has faults, and only safety is required. Then everything is
-/// healed: every pending request must finish, and all states must converge.</summary>
+/// <summary>One run: machines, network, clients and nemesis on one event heap. The first phase has faults, and only safety is required. In the second phase the
+/// faults end: every pending request must finish, and all nodes must reach the same state.</summary>
 internal sealed class SimulationRun : SimulatedWorld
 {
     private const long MaxHealedUs = 60_000_000;
@@ -261,7 +261,7 @@ internal sealed class SimulationRun : SimulatedWorld
         }
     }
 
-    // Some machines stay broken in the second phase. The cluster must make progress without the broken machines.
+    // Some machines may stay broken even after the faults end. The cluster must make progress without the broken machines.
     private void Heal()
     {
         IReadOnlyList<SimulatedMachine> broken = _membership.Budget.DrawPermanentFailures();
@@ -289,7 +289,8 @@ internal sealed class SimulationRun : SimulatedWorld
             machine.Disk.CapacityBytes = long.MaxValue;
             if (machine.IsUp && machine.Disk.HasGivenUp)
             {
-                // A paused process may not have noticed the failed file system yet. The process would exit at its next write, and nothing would restart it.
+                // A paused process may not have noticed the failed file system yet. Restart the process now, because it would exit at its next write and then
+                // stay down.
                 machine.Kill("its file system has to be mounted again");
             }
 

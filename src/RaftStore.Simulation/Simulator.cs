@@ -30,7 +30,7 @@ public static class Simulator
     public static SimulationResult Run(ulong seed, long faultyMs = DefaultFaultyMs, Action<string>? listener = null)
         => Run(seed, FaultProfile.Draw(seed), faultyMs, listener);
 
-    /// <summary>Runs a seed with the given faults instead of those it draws.</summary>
+    /// <summary>Runs a seed with the given fault profile instead of the seed's random profile.</summary>
     public static SimulationResult Run(ulong seed, FaultProfile profile, long faultyMs = DefaultFaultyMs, Action<string>? listener = null)
     {
         SimulationRun world = new(seed, profile, listener);

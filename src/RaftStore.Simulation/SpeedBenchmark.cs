@@ -10,8 +10,8 @@ public static class SpeedBenchmark
     /// <summary>The default number of seeds for a measurement.</summary>
     public const ulong DefaultSeeds = 100;
 
-    /// <summary>The configured request rate. The rate is slightly above the target of 100 per second, because a client that waits for a lost machine sends no
-    /// requests.</summary>
+    /// <summary>The configured request rate. The rate is set slightly above the target of 100 per second, to make up for clients that are stuck waiting for a
+    /// failed machine.</summary>
     private const int OperationsPerSecond = 110;
 
     private const int Machines = 3;

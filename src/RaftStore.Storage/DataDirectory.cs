@@ -9,7 +9,7 @@ namespace RaftStore.Storage;
 /// <summary>A node's progress in bootstrapping its cluster.</summary>
 public enum BootstrapPhase
 {
-    /// <summary>This node has saved the cluster id, but other initial members may not have saved it yet. The node must not vote.</summary>
+    /// <summary>This node has saved the cluster id, but other initial members may not have saved it yet. The node must not vote in this phase.</summary>
     Forming,
 
     /// <summary>Every initial member has the cluster id. The node votes.</summary>
@@ -28,7 +28,8 @@ public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, B
     /// <summary>The instance id that this node sent in its join request; 0 for an initial member.</summary>
     public ulong Instance { get; init; }
 
-    /// <summary>The newest rules version that this node supported at bootstrap; 0 if the node joined later, was restored, or predates this field.</summary>
+    /// <summary>The newest rules version that this node supported at bootstrap. The value is 0 if the node joined later or was restored, or if its identity
+    /// file was written before this field existed.</summary>
     public int BootstrapRulesVersion { get; init; }
 
     /// <summary>True if the node joined as a read replica. The role is fixed for the lifetime of this identity.</summary>
@@ -105,7 +106,7 @@ public sealed class DataDirectory : IDisposable
     public string ArchivePath(ClusterId replacement) => DirectoryReplacement.ArchivePath(Path, replacement);
 
     /// <summary>Removes whatever an earlier, unfinished attempt left under <see cref="ReplacementPath"/>.</summary>
-    /// <exception cref="StorageIoException">Some files may remain; they do no harm.</exception>
+    /// <exception cref="StorageIoException">Some files could not be removed. The leftover files are harmless.</exception>
     public void DiscardReplacement() => DirectoryReplacement.Discard(_files, Path);
 
     /// <summary>Replaces the identity, log and snapshots with those under <see cref="ReplacementPath"/>, and archives the old ones. A crash leaves either the
@@ -118,9 +119,9 @@ public sealed class DataDirectory : IDisposable
         Identity = ReadIdentity(_files, Path);
     }
 
-    /// <summary>Deletes the identity, the log and the snapshots, which must be closed. A crash leaves either all of them or none, because the next
-    /// <see cref="Open"/> finishes the work.</summary>
-    /// <exception cref="StorageIoException">It is unknown whether the directory still has its contents.</exception>
+    /// <summary>Deletes the identity, the log and the snapshots. The caller must first close the log and the snapshots. The deletion is atomic even across a
+    /// crash, because the next <see cref="Open"/> finishes it.</summary>
+    /// <exception cref="StorageIoException">The directory's contents may or may not have been deleted.</exception>
     public void Erase()
     {
         _files.Rename(DurableFiles.Combine(Path, IdentityFile.Name), DurableFiles.Combine(Path, ErasingName));
@@ -174,7 +175,7 @@ public sealed class DataDirectory : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _lock.Dispose();
 
-    /// <summary>Finds a component of the path that is a file instead of a directory. Returns null if no component is a file.</summary>
+    /// <summary>Finds a component of the path that is a file instead of a directory; null if there is none.</summary>
     private static string? FindBlockingFile(IFileSystem files, string path)
     {
         for (string? rest = path.TrimEnd('/'); rest is { Length: > 0 }; rest = System.IO.Path.GetDirectoryName(rest))
@@ -229,7 +230,7 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    // A valid checksum proves that the "erasing" marker is a renamed identity.json, and not another program's file.
+    // Erase renames identity.json to "erasing". Verify the checksum, in case another program created a file named "erasing".
     private static bool IsErasing(IFileSystem files, string path) => DurableFiles.Combine(path, ErasingName) is var marker && files.FileExists(marker)
         && IdentityFile.Decode(marker, DurableFiles.ReadAll(files, marker, IdentityFile.MaxLengthBytes)) is not null;
 

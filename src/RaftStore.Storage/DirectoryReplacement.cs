@@ -4,8 +4,8 @@ namespace RaftStore.Storage;
 
 /// <summary>Replaces the identity, log and snapshots of a data directory, and archives the old ones. The replacement is atomic, even across a crash.</summary>
 /// <remarks>The new contents are built in <c>recovery.tmp</c>, which a node ignores. Renaming <c>recovery.tmp</c> to <c>recovery</c> is the commit point. After
-/// the commit point, opening the data directory first moves the remaining files into place. The identity file is moved last, so the replacement is unfinished
-/// as long as the <c>recovery</c> directory contains that file. <c>FORMAT.md</c> covers every crash.</remarks>
+/// the commit point, any process that opens the data directory starts by moving the remaining new files into place. The identity file is moved last, so the
+/// replacement is unfinished as long as the <c>recovery</c> directory contains that file. <c>FORMAT.md</c> covers every crash.</remarks>
 internal static class DirectoryReplacement
 {
     /// <summary>Where the new contents are built.</summary>
@@ -30,8 +30,8 @@ internal static class DirectoryReplacement
     /// <summary>Commits the replacement. The contents of <see cref="TemporaryName"/> must be durable.</summary>
     internal static void Commit(IFileSystem files, string path, string lockName)
     {
-        // An earlier replacement leaves a directory with only a lock file in it. Delete the old lock file, because a rename can replace only an empty
-        // directory.
+        // A completed replacement leaves the recovery directory behind, with only a lock file in it. Delete the old lock file, because a rename can replace
+        // only an empty directory.
         string oldLock = DurableFiles.Combine(PendingPath(path), lockName);
         if (files.FileExists(oldLock))
         {
@@ -58,7 +58,7 @@ internal static class DirectoryReplacement
         }
     }
 
-    /// <summary>The archive directory for the old data. The directory is named after the new cluster's id (<paramref name="replacement"/>).</summary>
+    /// <summary>The archive directory for the old data. The archive's name contains the new cluster's id (<paramref name="replacement"/>).</summary>
     internal static string ArchivePath(string path, ClusterId replacement) => DurableFiles.Combine(path, ArchivePrefix + replacement);
 
     // The quarantine marker describes the old state, so it is archived first. The marker may already be gone if this replacement is being resumed.
@@ -81,7 +81,7 @@ internal static class DirectoryReplacement
             return;
         }
 
-        // The replacement has not been moved into place yet, so an existing file or directory with this name holds the old data.
+        // The new file or directory has not been moved into place yet, so anything at its destination is old data.
         string current = DurableFiles.Combine(path, name);
         if (Exists(files, current))
         {

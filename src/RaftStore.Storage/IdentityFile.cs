@@ -15,7 +15,7 @@ internal static class IdentityFile
 {
     internal const string Name = "identity.json";
 
-    /// <summary>The maximum file length. Seven members with names and addresses take 2 KiB, so hundreds of members fit.</summary>
+    /// <summary>The maximum file length. A file that lists seven members takes 2 KiB, so the limit leaves room for hundreds of members.</summary>
     internal const int MaxLengthBytes = 1 << 20;
 
     private const int Format = 1;

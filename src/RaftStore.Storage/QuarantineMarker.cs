@@ -60,7 +60,7 @@ public sealed class QuarantineMarker
     }
 
     /// <summary>Writes the marker durably, replacing any earlier one.</summary>
-    /// <exception cref="StorageIoException">The marker is not known to be durable.</exception>
+    /// <exception cref="StorageIoException">The marker may not have reached the disk.</exception>
     public void Write(QuarantineInfo info)
     {
         ArrayBufferWriter<byte> text = new();

@@ -176,7 +176,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Serializes node starts and stops. A node starts only after any partition is in effect on all running nodes.</summary>
+    /// <summary>Serializes node starts and stops. If the cluster is partitioned, a node starts only after all running nodes enforce the partition.</summary>
     internal async Task InTurnAsync(Func<Task> change)
     {
         await _turn.WaitAsync().ConfigureAwait(false);

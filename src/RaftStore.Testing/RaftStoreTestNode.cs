@@ -84,7 +84,7 @@ public sealed class RaftStoreTestNode
         _cluster.ApplyFaults();
     }
 
-    /// <summary>Ends <see cref="Freeze"/>. The node then receives the requests that clients sent meanwhile.</summary>
+    /// <summary>Ends <see cref="Freeze"/>. The resumed node receives the requests that clients sent while it was frozen.</summary>
     public void Resume()
     {
         _trafficGate.Open();

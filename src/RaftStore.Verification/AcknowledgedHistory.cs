@@ -35,7 +35,7 @@ public sealed class AcknowledgedHistory
     /// <summary>Records an acknowledged write.</summary>
     /// <param name="value">The written value, unique among all writes; null for a delete.</param>
     /// <param name="revision">The revision in the response.</param>
-    /// <param name="begun">The result of <see cref="Begin"/> before the request was sent.</param>
+    /// <param name="begun">The value that <see cref="Begin"/> returned for this request.</param>
     public void WriteAcknowledged(string key, string? value, long revision, long begun)
     {
         lock (_lock)
@@ -56,9 +56,9 @@ public sealed class AcknowledgedHistory
 
     /// <summary>Records the response to a linearizable read.</summary>
     /// <param name="value">The returned value; null if the key did not exist.</param>
-    /// <param name="modRevision">The revision of that value; 0 if the key did not exist.</param>
+    /// <param name="modRevision">The revision that wrote the returned value; 0 if the key did not exist.</param>
     /// <param name="storeRevision">The store's revision in the response.</param>
-    /// <param name="begun">The result of <see cref="Begin"/> before the request was sent.</param>
+    /// <param name="begun">The value that <see cref="Begin"/> returned for this request.</param>
     public void ReadCompleted(string key, string? value, long modRevision, long storeRevision, long begun)
     {
         lock (_lock)

@@ -6,10 +6,11 @@ using RaftStore.Verification.Search;
 namespace RaftStore.Verification;
 
 /// <summary>Shrinks a failing history of one key as far as possible, so that people can see what is wrong.</summary>
-/// <remarks> A removed operation is treated as having an unknown outcome. A removed read proves nothing, and a removed write may have taken effect at any time
-/// after it was sent, or never. Any order that explained the whole history would also explain the remaining operations. If the remaining operations (the piece)
-/// are not linearizable, neither is the whole history. Shrinking has three steps. Steps 1 and 2 cut operations from the end and from the start of the history,
-/// as long as the history still fails the check. Step 3 removes groups of operations, and halves the group size until it reaches one. </remarks>
+/// <remarks> A removed operation is treated as having an unknown outcome. A read that was removed from the history is ignored. A write that was removed may
+/// have taken effect at any time after it was sent, or never. Any order that explained the whole history would also explain the remaining operations. If the
+/// shrunken history (called a piece) is not linearizable, neither is the whole history. Shrinking has three steps. The first two steps shorten the history at
+/// its end and at its start, as long as it still fails the check. The third step tries to remove ever smaller groups of operations, down to single operations.
+/// </remarks>
 internal sealed class Shrinker(string key, CheckOptions options)
 {
     private readonly Stopwatch _clock = Stopwatch.StartNew();

@@ -4,8 +4,8 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl;
 
-/// <summary><c>completion SHELL</c>: prints a shell completion script. The script gets its suggestions by running <c>kvctl</c> with <see cref="Directive"/> and
-/// the text typed so far.</summary>
+/// <summary><c>completion SHELL</c>: prints a shell completion script. To get suggestions, the script runs <c>kvctl</c> with two arguments:
+/// <see cref="Directive"/> and the text typed so far.</summary>
 internal static class CompletionCommand
 {
     /// <summary>The first argument of a completion request.</summary>

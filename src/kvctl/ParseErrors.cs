@@ -5,8 +5,8 @@ namespace RaftStore.Kvctl;
 /// <summary>Describes a parse error in one line, and suggests a correction.</summary>
 internal static class ParseErrors
 {
-    /// <summary>Maps commands and options of other tools to kvctl's names. A two-word entry is limited to one command: "user passwd" applies only under
-    /// "user".</summary>
+    /// <summary>Maps commands and options of other tools to kvctl's names. An entry with two words applies only to one parent command: "user passwd" matches
+    /// "passwd" only after "user".</summary>
     private static readonly Dictionary<string, string> Synonyms = new(StringComparer.Ordinal)
     {
         ["endpoint"] = "status",
@@ -41,7 +41,8 @@ internal static class ParseErrors
         ["role revoke-permission"] = "set",
     };
 
-    /// <summary>Hints for range options that the <c>get</c> command has in other tools. In kvctl, <c>get</c> reads only one key.</summary>
+    /// <summary>Hints for users who pass <c>get</c> a range option from another tool, such as <c>--prefix</c>. In kvctl, <c>get</c> reads only one
+    /// key.</summary>
     private static readonly Dictionary<string, string> RangeHints = new(StringComparer.Ordinal)
     {
         ["--prefix"] = "to list the keys with a prefix, use kvctl list PREFIX",

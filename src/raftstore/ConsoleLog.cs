@@ -44,10 +44,11 @@ internal static partial class ConsoleLog
         logging.Services.Configure<ConsoleLoggerOptions>(console => console.QueueFullMode = ConsoleLoggerQueueFullMode.DropWrite);
         logging.AddFilter("Microsoft", LogLevel.Warning);
 
-        // Suppress the host's stack trace on a failed startup. The last output line gives the cause and the fix; ServerLog keeps the trace for debugging.
+        // Suppress the host's stack trace on a failed startup. The process's last line of output explains the failure and how to fix it, and ServerLog keeps
+        // the stack trace for debugging.
         logging.AddFilter("Microsoft.Extensions.Hosting", LogLevel.None);
 
-        // Kestrel's errors concern single connections. Without this filter, every dropped client would log a page of text.
+        // The errors that Kestrel logs affect only individual connections. Without this filter, every dropped client would log a page of text.
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel", LogLevel.Critical);
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.Http2", LogLevel.None);
 
@@ -60,7 +61,7 @@ internal static partial class ConsoleLog
         IConfiguration file = new ConfigurationBuilder().AddJsonFile(configurationFile, optional: true).Build();
         logging.AddConfiguration(file.GetSection(SettingSources.LoggingSection));
 
-        // Scopes are never printed, but Kestrel would allocate one for each connection.
+        // Disable logging scopes: they are never printed, and Kestrel would allocate one for each connection.
         logging.Services.Configure<LoggerFilterOptions>(filter => filter.CaptureScopes = false);
     });
 

@@ -23,7 +23,7 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
     /// <summary>A safety invariant was violated, a log entry could not be applied, or memory ran out.</summary>
     public const int Invariant = 5;
 
-    /// <summary>Maps an exception to its failure.</summary>
+    /// <summary>Chooses the exit code and the message for an exception.</summary>
     public static NodeFailure From(Exception exception) => exception switch
     {
         StorageIoException { IsDiskFull: true } io => new NodeFailure(

@@ -80,7 +80,7 @@ internal static class OtlpTracing
     [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1859", Justification = "The caller must not load the SDK's types.")]
     private static IDisposable StartSdk(string node, CollectorEndpoint collector, Func<string, string?> environment, ILogger log)
     {
-        // The options and the builder read the other OTEL_ variables themselves.
+        // The OpenTelemetry SDK reads the remaining OTEL_ environment variables itself.
         OtlpExporterOptions options = new()
         {
             Endpoint = collector.Url,

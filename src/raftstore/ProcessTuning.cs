@@ -6,8 +6,9 @@ namespace RaftStore.Daemon;
 
 /// <summary>Tunes a process that runs only one node. This class forces a garbage collection before a snapshot is loaded, and chooses the threads' scheduling
 /// policy on Linux.</summary>
-/// <remarks>Under SCHED_BATCH a thread that wakes up does not preempt a running thread. If all cores are busy, a woken thread has to wait, and then handles
-/// several requests at once. Batching requests saves up to half of the CPU time. With a single client, preemption gives lower latency. See ADR 18.</remarks>
+/// <remarks>Under SCHED_BATCH a thread that wakes up does not preempt a running thread. If all cores are busy, requests accumulate while the woken thread waits
+/// for a core, and the thread then handles them as a batch. Batching requests saves up to half of the CPU time. With a single client, the default scheduling
+/// policy gives lower latency. See ADR 18.</remarks>
 internal sealed partial class ProcessTuning : IProcessTuning
 {
     /// <summary>The machine counts as busy if it has fewer idle cores than this.</summary>
@@ -19,7 +20,7 @@ internal sealed partial class ProcessTuning : IProcessTuning
     /// <summary>The average number of pending requests at or above which batching saves CPU time.</summary>
     private const double Many = 1.5;
 
-    /// <summary>Batching no longer pays off below this average number of pending requests.</summary>
+    /// <summary>SCHED_BATCH no longer saves CPU time if the average number of pending requests falls below this value.</summary>
     private const double Few = 0.5;
 
     private const int OtherPolicy = 0;
@@ -35,7 +36,7 @@ internal sealed partial class ProcessTuning : IProcessTuning
     /// <summary>True while the load is high enough to benefit from SCHED_BATCH.</summary>
     public bool IsBatch { get; private set; }
 
-    // There may be memory for only one copy of the store, and the garbage collector might free the discarded copy too late.
+    // Free the old copy of the store now, because there may not be enough memory for both the old and the new copy.
     public void CollectGarbage() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
 
     public void OnLoadSampled(double idleCores, int requests)
@@ -71,7 +72,7 @@ internal sealed partial class ProcessTuning : IProcessTuning
 
     /// <param name="thread">The thread's id.</param>
     /// <param name="policy">The policy.</param>
-    /// <param name="priority">The only field of <c>struct sched_param</c>; 0 for these policies.</param>
+    /// <param name="priority">The only field of <c>struct sched_param</c>; 0 for SCHED_OTHER and SCHED_BATCH.</param>
     [LibraryImport("libc", EntryPoint = "sched_setscheduler")]
     private static partial int SetPolicy(int thread, int policy, ref int priority);
 }

@@ -67,7 +67,8 @@ internal static class ClientConfigurationReader
 
     private static void Read<T>(IConfiguration configuration, string name, Dictionary<string, Action<T, string>> setters, T target)
     {
-        // Skip subsections, which configure individual clients. Do not skip arrays (of endpoints, for example), because they must be reported as errors.
+        // Skip subsections, which configure individual clients. Keep arrays, such as a list of endpoints, so that they are reported as invalid instead of being
+        // ignored.
         IEnumerable<IConfigurationSection> shared = configuration.GetSection(Path).GetChildren()
             .Where(child => child.Value is not null || child.GetSection("0").Exists());
         foreach (IConfigurationSection entry in shared.Concat(configuration.GetSection($"{Path}:{name}").GetChildren()))

@@ -8,7 +8,8 @@ using OpenTelemetry.Trace;
 
 namespace RaftStore.Client.Hosting;
 
-/// <summary>One client in a service collection. The client's options are named after its service key. This object validates those options at startup.</summary>
+/// <summary>The registration of one client in a service collection. The client's options are named after its service key. The registration also validates the
+/// client's options at startup.</summary>
 /// <param name="Key">The service key; null for the default client.</param>
 /// <param name="ConnectionName">The name in the configuration; null if the options come from code.</param>
 internal sealed record ClientRegistration(string? Key, string? ConnectionName) : IValidateOptions<RaftStoreClientOptions>
@@ -17,7 +18,7 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
 
     public void AddTo(IServiceCollection services, RaftStoreClientSettings settings, Action<RaftStoreClientOptions> configure)
     {
-        // Reject a duplicate key. With the same key, two clients' options would be merged, and one cluster would get the other's password.
+        // Reject a duplicate key. If two clients had the same service key, their options would be merged, and one cluster would get the other's password.
         if (services.Any(service => !service.IsKeyedService && service.ImplementationInstance is ClientRegistration other && other.Key == Key))
         {
             throw new InvalidOperationException(

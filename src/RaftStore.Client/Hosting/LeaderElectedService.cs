@@ -4,8 +4,8 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftStore.Client.Hosting;
 
-/// <summary>Campaigns, and runs a new instance of the application's service in each term. This class never resigns or campaigns while the application's service
-/// may still be running.</summary>
+/// <summary>Campaigns for leadership, and runs a new instance of the application's service each time it wins. This class never resigns or campaigns while the
+/// application's service may still be running.</summary>
 internal sealed class LeaderElectedService(
     string name, LeaderElectionOptions options, IServiceProvider services, Func<IServiceProvider, IHostedService> createService) : BackgroundService
 {
@@ -17,7 +17,8 @@ internal sealed class LeaderElectedService(
     private readonly ILogger _log = services.GetRequiredService<ILogger<LeaderElectedService>>();
     private readonly TimeProvider _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
 
-    /// <summary>Cancelled when the host stops waiting for the service to stop. Never disposed of, because a term may outlast this object.</summary>
+    /// <summary>Cancelled when the host stops waiting for the service to stop. This token source is never disposed of, because the application's service may
+    /// outlive this object.</summary>
     private readonly CancellationTokenSource _hostGaveUp = new();
 
     /// <summary>The current leadership; set only while the application's service may be running.</summary>
@@ -68,7 +69,8 @@ internal sealed class LeaderElectedService(
         LeaderLog.Elected(_log, name, leadership.Fence.Token);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost, shutdown);
 
-        // A BackgroundService links its stopping token to the token of StartAsync. Losing leadership therefore cancels the stopping token directly.
+        // A BackgroundService links its stopping token to the token of StartAsync. Through that link, the loss of leadership cancels the service's stopping
+        // token at once.
         using CancellationTokenSource abort = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost);
         using ITimer overdue = _time.CreateTimer(_ => LeaderLog.StopOverdue(_log, name), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration arming = ended.Token.Register(() => overdue.Change(OverdueInterval, OverdueInterval));
@@ -107,10 +109,11 @@ internal sealed class LeaderElectedService(
         LeaderLog.TermEnded(_log, name);
         return failure is null;
 
-        // The linked token may be cancelled a moment after its sources.
+        // Check the source tokens too, because a linked token is cancelled slightly later than its sources.
         bool IsOver() => ended.IsCancellationRequested || shutdown.IsCancellationRequested || leadership.Lost.IsCancellationRequested;
 
-        // Later steps run even if this one fails. Steps run on the thread pool, so application code never blocks the thread that signals lost leadership.
+        // Runs one step of starting or stopping the service; a failure does not prevent later steps. Steps run on the thread pool, so application code never
+        // blocks the thread that signals lost leadership.
         async Task StepAsync(Func<Task?> step)
         {
             try
@@ -153,8 +156,8 @@ internal sealed class LeaderElectedService(
         await Task.Delay(Timeout.Infinite, ended).ConfigureAwait(false);
     }
 
-    /// <summary>Abandons the lease so that it expires, which gives the process one TTL to exit. Without this step, disposing of the client would resign while
-    /// the service is still running.</summary>
+    /// <summary>Stops renewing the lease without revoking it, so the process has one TTL to exit. If the lease were not abandoned, disposing of the client
+    /// would give up leadership while the service is still running.</summary>
     private void GiveUp()
     {
         if (Interlocked.Exchange(ref _active, null) is { } leadership)

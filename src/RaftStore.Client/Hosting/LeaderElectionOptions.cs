@@ -15,8 +15,8 @@ public sealed class LeaderElectionOptions
     /// <summary>How long this instance waits before it campaigns again, after the service or the campaign failed; 2 seconds by default.</summary>
     public TimeSpan RetryDelay { get; set; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>What operators and <see cref="IElectionClient.GetLeaderAsync"/> see while this instance leads; at most 900 bytes of UTF-8. The default is
-    /// <c>MACHINE:PID</c>. The identity need not be unique.</summary>
+    /// <summary>The name that operators and <see cref="IElectionClient.GetLeaderAsync"/> see while this instance is the leader; at most 900 bytes of UTF-8. The
+    /// default is <c>MACHINE:PID</c>. The identity need not be unique.</summary>
     public string Identity { get; set; } = FormattableString.Invariant($"{Environment.MachineName}:{Environment.ProcessId}");
 
     /// <summary>The service key of the client; null for the default client.</summary>

@@ -5,7 +5,7 @@ public sealed class LeaderTerm
 {
     private ILockHandle? _leadership;
 
-    /// <summary>Creates a term from a lock or a leadership that you hold, so that you can test a service without a host.</summary>
+    /// <summary>Creates an instance for testing a service without a host. Pass the handle of a lock that you hold or an election that you won.</summary>
     public LeaderTerm(ILockHandle leadership) => _leadership = leadership ?? throw new ArgumentNullException(nameof(leadership));
 
     internal LeaderTerm()
@@ -16,11 +16,11 @@ public sealed class LeaderTerm
     /// increases with each term, so other systems can also use it to reject a former leader.</summary>
     public Fence Fence => Leadership.Fence;
 
-    /// <summary>The id of the term's lease. Keys attached to this lease are deleted when the term ends.</summary>
+    /// <summary>The id of the lease that holds the leadership. Keys attached to this lease are deleted when the term ends.</summary>
     public long Lease => Leadership.Lease;
 
     /// <summary>Cancelled before another instance can become the leader. Read this property again before each action that cannot be fenced. Each read of this
-    /// property checks the clock. After a process pause, the property therefore detects expiry sooner than the service's stopping token does.</summary>
+    /// property checks the clock. After a process pause, this property reports an expired lease sooner than the service's stopping token does.</summary>
     public CancellationToken Lost => Leadership.Lost;
 
     private ILockHandle Leadership => _leadership ?? throw new InvalidOperationException(

@@ -9,9 +9,11 @@ public sealed class RaftStoreClientSettings
     /// <summary>How long the health check waits for the cluster. The default of 5 seconds outlasts an election.</summary>
     public TimeSpan HealthCheckTimeout { get; set; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Whether to leave the client's traces out of OpenTelemetry. Clients share one activity source, so set this on every client.</summary>
+    /// <summary>Whether to leave the client's traces out of OpenTelemetry. All clients share one activity source, so tracing is off only if every client sets
+    /// this property.</summary>
     public bool DisableTracing { get; set; }
 
-    /// <summary>Whether to leave the client's metrics out of OpenTelemetry. Clients share one meter, so set this on every client.</summary>
+    /// <summary>Whether to leave the client's metrics out of OpenTelemetry. All clients share one meter, so metrics are off only if every client sets this
+    /// property.</summary>
     public bool DisableMetrics { get; set; }
 }

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace RaftStore.Client.Hosting;
 
 /// <summary>Makes a linearizable read, and then lists the members. The result is unhealthy if the read fails. The result is degraded if a member has a problem
-/// or the members cannot be listed. Both requests need valid credentials, but no permission.</summary>
+/// or the members cannot be listed. The health check needs valid credentials, but no permission.</summary>
 internal sealed class RaftStoreHealthCheck(IRaftStoreClient client, TimeSpan timeout, TimeProvider time) : IHealthCheck
 {
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)

@@ -11,11 +11,11 @@ public static class RaftStoreHostingExtensions
     /// <summary>Registers a singleton <see cref="IRaftStoreClient"/> with logging, a health check, traces and metrics.</summary>
     /// <remarks>Options are read from the section <c>RaftStore:Client</c>, then <c>RaftStore:Client:NAME</c>, then <c>ConnectionStrings:NAME</c>, and the
     /// callbacks run last. A missing, misspelt or invalid option stops the host's start with an <see cref="OptionsValidationException"/> that names it. The
-    /// client connects at its first call, so the host starts while the store is down.</remarks>
+    /// client does not connect until its first call, so the host can start even if the store is down.</remarks>
     /// <param name="builder">The host's builder.</param>
     /// <param name="connectionName">The name under <c>ConnectionStrings</c>.</param>
     /// <param name="configureOptions">Changes the client's options.</param>
-    /// <param name="configureSettings">Turns off the health check, traces or metrics.</param>
+    /// <param name="configureSettings">A callback that can turn off the health check, traces or metrics.</param>
     /// <exception cref="InvalidOperationException">The client is already registered.</exception>
     public static IHostApplicationBuilder AddRaftStoreClient(
         this IHostApplicationBuilder builder,
@@ -31,7 +31,7 @@ public static class RaftStoreHostingExtensions
         Action<RaftStoreClientOptions>? configureOptions = null,
         Action<RaftStoreClientSettings>? configureSettings = null) => Add(builder, connectionName, connectionName, configureOptions, configureSettings);
 
-    /// <summary>Reads a client's options as <see cref="AddRaftStoreClient"/> does, for code that runs before there are services.</summary>
+    /// <summary>Reads a client's options as <see cref="AddRaftStoreClient"/> does, for code that runs before the service provider is built.</summary>
     /// <param name="configuration">The application's configuration.</param>
     /// <param name="connectionName">The name under <c>ConnectionStrings</c>.</param>
     /// <param name="configureOptions">Changes the options before they are checked.</param>

@@ -8,12 +8,13 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Sends and receives the messages of <see cref="BootstrapProtocol"/> over the peer port, and makes identities durable. Each initial member exchanges
-/// statuses with all other initial members, periodically and after every change. Once its cluster is formed, a node opens no connections but still responds, so
-/// that a restarted peer can learn that the bootstrap is complete. The response also tells a peer that lost its disk not to rejoin.</summary>
+/// <summary>Sends and receives the messages of <see cref="BootstrapProtocol"/> over the peer port, and writes this node's identity to disk. Each initial member
+/// exchanges statuses with all other initial members, periodically and after every change. Once its cluster is formed, a node opens no connections but still
+/// responds, so that a restarted peer can learn that the bootstrap is complete. If a peer has lost its disk, the response tells the peer not to
+/// rejoin.</summary>
 internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 {
-    /// <summary>Time between two exchanges with an initial member if nothing changes, in milliseconds.</summary>
+    /// <summary>How often to exchange statuses with each initial member while no status changes, in milliseconds.</summary>
     private const int IntervalMs = 250;
 
     /// <summary>The maximum number of concurrent bootstrap connections, including connections from unknown nodes. Further connections are closed.</summary>
@@ -77,7 +78,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>The other initial members. The list is empty unless at least one of these members belongs to a formed cluster.</summary>
+    /// <summary>The other initial members. The list is empty until this node has heard from an initial member that has formed the cluster.</summary>
     public IReadOnlyList<Member> OthersIfFormed
     {
         get
@@ -93,8 +94,9 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     public string? AddressOf(string initialMember) => _protocol.Others.FirstOrDefault(other => other.Name == initialMember)?.PeerAddress;
 
     /// <summary>Runs the protocol steps that need no peer, and starts connecting to the other initial members.</summary>
-    /// <param name="onCompleted">Called once, with <see cref="BootstrapAction.Formed"/> or <see cref="BootstrapAction.Stop"/>. It must not block.</param>
-    /// <param name="onFailed">Called instead of <paramref name="onCompleted"/> if the identity cannot be written to disk. It must not block.</param>
+    /// <param name="onCompleted">Called once when the bootstrap ends, with <see cref="BootstrapAction.Formed"/> or <see cref="BootstrapAction.Stop"/>. The
+    /// callback must not block.</param>
+    /// <param name="onFailed">Called instead of <paramref name="onCompleted"/> if the identity cannot be written to disk. The callback must not block.</param>
     public void Start(Action<BootstrapStep> onCompleted, Action<StorageException> onFailed)
     {
         lock (_gate)
@@ -159,7 +161,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>A random id whose first hexadecimal digit is not 0. etcdctl omits leading zeros, but must print the same cluster id as kvctl.</summary>
+    /// <summary>A random id whose first hexadecimal digit is not 0. With a leading zero, etcdctl would print the cluster id differently from kvctl.</summary>
     private static ulong NextRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | (1UL << 60);
 
     private BootstrapStatus Respond(BootstrapStatus status)
@@ -303,7 +305,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     }
 
     /// <summary>Sends this node's status, receives the peer's status, and waits until it is time for the next exchange.</summary>
-    /// <returns>True if this was the last exchange. The last exchange tells the peer that this node has formed its cluster or is stopping.</returns>
+    /// <returns>True if this was the last exchange. The final status message tells the peer that this node has formed its cluster or is stopping.</returns>
     private bool ExchangeOnce(PeerSocket socket, Member other)
     {
         byte[] frame;

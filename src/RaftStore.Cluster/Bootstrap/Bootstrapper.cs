@@ -12,8 +12,8 @@ namespace RaftStore.Cluster.Bootstrap;
 /// Afterwards the bootstrapper still responds to initial members, and finds the new addresses of members that have moved.</summary>
 internal sealed class Bootstrapper : IDisposable
 {
-    /// <summary>The probe interval and timeout, in milliseconds. An initial member with an empty disk probes to see whether a running cluster has added
-    /// it.</summary>
+    /// <summary>The probe interval and timeout, in milliseconds. If this node is an initial member with an empty disk, it probes the other members to learn
+    /// whether they have added it to a running cluster.</summary>
     private const int ProbeIntervalMs = 1000;
 
     private readonly ServerSettings _settings;
@@ -38,10 +38,10 @@ internal sealed class Bootstrapper : IDisposable
     /// <summary>Creates the bootstrapper. No connections are opened yet.</summary>
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The identity in the data directory; null if the directory is empty.</param>
-    /// <param name="initialMembers">The list from <c>--cluster</c>, or this node alone.</param>
+    /// <param name="initialMembers">The members in <c>--cluster</c>; without that flag, only this node.</param>
     /// <param name="network">The limits, sockets and log of the peer connections.</param>
     /// <param name="run">Runs the node. Called once the node belongs to a cluster and its identity is on disk. The callback may block.</param>
-    /// <param name="fail">Called if this node can never belong to a cluster.</param>
+    /// <param name="fail">Called if a fatal error prevents this node from forming or joining a cluster.</param>
     public Bootstrapper(ServerSettings settings, DataDirectory directory, NodeIdentity? identity, Configuration initialMembers, PeerNetwork network,
         ILogger log, Action<NodeIdentity> run, Action<Exception> fail)
     {
@@ -165,9 +165,9 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    /// <summary>Joins the formed cluster of the other initial members, if this node was added there as a learner. This method lets a node that uses
+    /// <summary>Joins the running cluster if the other initial members have formed it and added this node as a learner. This method lets a node that uses
     /// <c>--cluster</c> rejoin after losing its disk.</summary>
-    /// <returns>True if this node joins.</returns>
+    /// <returns>True if this node is joining the cluster.</returns>
     private async Task<bool> JoinIfExpectedAsync()
     {
         PeerProbeResult[] probes = await Task.WhenAll((Volatile.Read(ref _bootstrap)?.OthersIfFormed ?? [])
@@ -199,7 +199,7 @@ internal sealed class Bootstrapper : IDisposable
         _state.IdentityWritten(identity);
     }
 
-    /// <summary>Carries out a step of the discovery. After startup, only this method changes <see cref="_bootstrap"/>.</summary>
+    /// <summary>Acts on the result of a DNS discovery round. After startup, only this method changes <see cref="_bootstrap"/>.</summary>
     private void Conclude(DiscoveryStep step)
     {
         lock (_gate)

@@ -13,7 +13,8 @@ internal sealed class DiscoveryClient : IDisposable
     /// time.</summary>
     private const int PauseMs = 1000;
 
-    /// <summary>Time between two rounds once this node has a cluster, in milliseconds. The interval is long, because a member may be down for days.</summary>
+    /// <summary>The interval between discovery rounds once this node belongs to a cluster, in milliseconds. The interval is long, because a member may be down
+    /// for days.</summary>
     private const int SettledPauseMs = 5000;
 
     /// <summary>Timeout for a response, in milliseconds. All nodes are probed in parallel.</summary>
@@ -59,15 +60,15 @@ internal sealed class DiscoveryClient : IDisposable
     public string Detail => _detail;
 
     /// <summary>Starts probing.</summary>
-    /// <param name="conclude">Receives each discovery step on the client's thread, until <see cref="Settle"/> is called. Null if this node already has a
-    /// cluster.</param>
+    /// <param name="conclude">Receives the result of each discovery round until <see cref="Settle"/> is called. The callback runs on the discovery thread. Null
+    /// if this node already has a cluster.</param>
     public void Start(Action<DiscoveryStep>? conclude)
     {
         _conclude = conclude;
         _thread.Start();
     }
 
-    /// <summary>Ends the search, because this node has a cluster. From now on the client probes only when <see cref="Want"/> is called.</summary>
+    /// <summary>Ends the search, because this node has a cluster. Afterwards, a discovery round runs only when <see cref="Want"/> is called.</summary>
     public void Settle()
     {
         lock (_gate)
@@ -125,7 +126,7 @@ internal sealed class DiscoveryClient : IDisposable
             int jitterMs = Random.Shared.Next(PauseMs / 2);
             while (!_isStopped)
             {
-                // During the search, rounds run continuously. After the search, a round runs only on request.
+                // Discovery runs continuously until this node has a cluster, and afterwards only on request.
                 bool isDue = _conclude is not null || _isWanted;
                 int pauseMs = _conclude is not null ? PauseMs - jitterMs : SettledPauseMs;
                 long leftMs = _lastRoundMs == long.MinValue ? 0 : _lastRoundMs + pauseMs - Environment.TickCount64;
@@ -171,7 +172,7 @@ internal sealed class DiscoveryClient : IDisposable
             thread.Start();
         }
 
-        // A probe has two timeouts: one to connect, and one for the response. A probe outlasts both timeouts only if a DNS lookup hangs.
+        // A probe has two timeouts: one to connect, and one for the response. Only a hung DNS lookup can make a probe take longer than the sum of its timeouts.
         long deadlineMs = Environment.TickCount64 + (2 * ResponseTimeoutMs);
         foreach (Thread thread in threads)
         {

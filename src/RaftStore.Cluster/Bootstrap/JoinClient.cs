@@ -103,8 +103,8 @@ internal sealed class JoinClient : IDisposable
                 return Read(text);
             }
 
-            // Do not copy the text of a "not ready" error into this node's status. The text could confuse an operator by saying that the other node is waiting
-            // for this node.
+            // Do not copy the text of a "not ready" error into this node's status. The error may say that the other node is waiting for this node, which would
+            // confuse an operator.
             ProblemResponse? problem = ReadProblem(text);
             string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
                 : problem?.Detail ?? $"it responded with status {(int)response.StatusCode}";

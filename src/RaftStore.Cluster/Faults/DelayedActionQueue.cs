@@ -6,7 +6,7 @@ namespace RaftStore.Cluster.Faults;
 /// added.</summary>
 internal sealed class DelayedActionQueue : IDisposable
 {
-    /// <summary>The capacity in bytes. A full delay line drops new actions, as a full network buffer drops packets.</summary>
+    /// <summary>The capacity in bytes. A full queue drops new actions, as a full network buffer drops packets.</summary>
     public const long MaxBytes = 64 << 20;
 
     private readonly object _gate = new();
@@ -26,7 +26,7 @@ internal sealed class DelayedActionQueue : IDisposable
     /// <param name="delayMs">The delay in milliseconds.</param>
     /// <param name="bytes">The memory that the action holds while it waits.</param>
     /// <param name="happen">The action; it must not block.</param>
-    /// <returns>False if the delay line is full.</returns>
+    /// <returns>False if the queue is full.</returns>
     public bool TryAdd(int delayMs, int bytes, Action happen)
     {
         lock (_gate)

@@ -70,11 +70,11 @@ internal sealed record FaultPlan
 /// <summary>One request to change the faults.</summary>
 /// <param name="To">Receivers, by name.</param>
 /// <param name="From">Senders, by name.</param>
-/// <param name="Fault">The fault for frames to and from the listed nodes. An empty fault clears the previous fault.</param>
+/// <param name="Fault">The fault for frames to and from the listed nodes. A fault that neither drops nor delays frames clears the previous fault.</param>
 /// <param name="LogStallMs">Delay of log writes, in milliseconds; null for no change.</param>
 /// <param name="TickFactor">The clock's speed, from <see cref="NodeClock.MinFactor"/> to <see cref="NodeClock.MaxFactor"/>; null for no change.</param>
 internal sealed record FaultChange(IReadOnlyList<string> To, IReadOnlyList<string> From, PeerFault Fault, int? LogStallMs, double? TickFactor)
 {
-    /// <summary>The members whose connections are to be closed. Closing is a one-time action, so it is not stored in the fault plan.</summary>
+    /// <summary>The members whose connections are to be closed. The connections are closed only once, so the fault plan does not store this list.</summary>
     public IReadOnlyList<string> Reset { get; init; } = [];
 }

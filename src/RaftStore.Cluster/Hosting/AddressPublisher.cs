@@ -54,7 +54,8 @@ internal sealed class AddressPublisher : IDisposable
         bool isClientNew = !string.Equals(entry.ClientAddress, self.ClientAddress, StringComparison.OrdinalIgnoreCase)
             && ClientUrl.TryParse(self.ClientAddress, out ClientUrl client) && client.Endpoint.Port != 0;
 
-        // An initial member's entry has no client address. Peers learn the client address from handshakes, so the address need not be written to the Raft log.
+        // The Raft configuration has no client address for an initial member. Peers learn the client address from handshakes, so the address need not be
+        // written to the Raft log.
         bool isWorthIt = isPeerNew || (isClientNew && entry.ClientAddress.Length > 0);
         return isWorthIt ? new MemberUpdate(self.Id, isPeerNew ? self.PeerAddress : null, isClientNew ? self.ClientAddress : null, Instance: null) : null;
     }
@@ -95,7 +96,7 @@ internal sealed class AddressPublisher : IDisposable
 
                 AdminOutcome outcome = await _replica.ChangeMembershipAsync(change, _clock.NowMs + AttemptMs);
 
-                // Each result below means that the change may have been applied. The next iteration checks whether the configuration has the change.
+                // After any of these results, the address update may have been applied. The next iteration checks whether the configuration has the change.
                 bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.Unchanged or AdminResult.Unknown or AdminResult.TimedOut
                     or AdminResult.NoLeader;
                 if (!mayBeDone && told != outcome.Result)

@@ -190,7 +190,7 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>The latest elections and membership changes since the node started, oldest first.</summary>
     public IReadOnlyList<TimelineEvent> Events => Running?.Timeline.Events ?? [];
 
-    /// <summary>The members from which this node should have a connection, but has none.</summary>
+    /// <summary>The members that should be connected to this node, but are not.</summary>
     public IEnumerable<Member> DisconnectedPeers => Running is { } running
         ? running.Replica.Status.Configuration.Members
             .Where(member => running.Transport.Self.ConnectsTo(member) && !running.Transport.HasConnectionFrom(member.Id))
@@ -232,7 +232,7 @@ internal sealed class NodeHost : IAsyncDisposable
     public string? VersionOf(NodeId member) => Running?.Transport.VersionOf(member);
 
     /// <summary>Probes a peer address to learn which node listens on it.</summary>
-    /// <param name="peer">host:port.</param>
+    /// <param name="peer">The address, as host:port.</param>
     /// <param name="timeoutMs">Timeout in milliseconds.</param>
     internal Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) =>
         PeerProbeResult.AskAsync(Running?.Transport.Self ?? _self, peer, timeoutMs, _network.Sockets);
@@ -398,8 +398,8 @@ internal sealed class NodeHost : IAsyncDisposable
 
         if (_settings.IsReadReplica)
         {
-            // Do not rejoin if this replica applied its own removal. A replica that applied its removal was still in contact with the leader, so the removal
-            // must have come from an operator.
+            // Do not rejoin if an operator removed this read replica. If the replica received the log entry that removed it, it was still in contact with the
+            // leader, so the removal was not automatic.
             WantsToRejoin = Replica?.Status.IsRemoved != true && !Stopping.IsCancellationRequested;
             NodeLog.ReadReplicaRemoved(_log, source, WantsToRejoin ? "joins again" : "stops");
         }
@@ -459,8 +459,8 @@ internal sealed class NodeHost : IAsyncDisposable
             }
             catch (StorageIoException hanging)
             {
-                // A thread is still blocked on the disk, so leave everything open. Closing the log could hang too, and the directory must stay locked in case
-                // the thread resumes writing.
+                // A thread is still blocked on disk I/O, so do not close the log or the data directory. Closing the log could hang as well. The directory must
+                // stay locked in case the blocked thread resumes writing.
                 Fail(hanging);
                 return;
             }

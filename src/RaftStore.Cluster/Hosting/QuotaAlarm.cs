@@ -2,8 +2,8 @@ using RaftStore.Kv.Reads;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Logs when the store is nearly full, before puts are refused. The alarm clears at a lower threshold than it is raised at, which prevents repeated
-/// warnings. Not thread-safe.</summary>
+/// <summary>Logs when the store is nearly full, before puts are refused. To avoid repeated warnings, the threshold for clearing the alarm is lower than the
+/// threshold for raising it. Not thread-safe.</summary>
 /// <param name="ownBytes">The node's own quota; 0 for none.</param>
 internal sealed class QuotaAlarm(ILogger log, long ownBytes)
 {

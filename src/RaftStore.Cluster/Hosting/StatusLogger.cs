@@ -13,8 +13,8 @@ internal sealed class StatusLogger : IDisposable
 {
     private const int IntervalMs = 100;
 
-    /// <summary>The number of polls to wait before logging that the rules version is too old for zones and leader priorities. A new cluster raises its rules
-    /// version well within this time.</summary>
+    /// <summary>The number of polls to wait before logging that the rules version is too old for zones and leader priorities. The wait avoids a false warning
+    /// in a new cluster, which raises its rules version soon after it starts.</summary>
     private const int UpgradePolls = 50;
 
     private readonly Replica _replica;

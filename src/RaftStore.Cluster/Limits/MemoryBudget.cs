@@ -1,8 +1,8 @@
 namespace RaftStore.Cluster.Limits;
 
 /// <summary>Divides a node's memory, <c>--max-memory</c>, among everything that can grow. <c>docs/capacity.md</c> has the same table for operators.</summary>
-/// <remarks>The store always gets its full share of the memory. With a small budget, the other shares add up to more than the remaining memory, but they are
-/// rarely all full at once.</remarks>
+/// <remarks>The store always gets its full share of the memory. A small budget is overcommitted: the limits add up to more than the total, but they are rarely
+/// all reached at once.</remarks>
 /// <param name="totalBytes">The whole budget.</param>
 internal sealed class MemoryBudget(long totalBytes)
 {
@@ -43,8 +43,8 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>Limits the memory of large responses that clients have not read yet.</summary>
     public MemoryLimiter Responses { get; } = new(totalBytes / 16);
 
-    /// <summary>Limits the memory of changes that watches read from history. The stall timeout is long, because a watch may hold its permit here while waiting
-    /// for a second permit from <see cref="Responses"/>.</summary>
+    /// <summary>Limits the memory of changes that watches read from history. This limiter is slow to evict a watch, because the watch may be waiting for more
+    /// memory from <see cref="Responses"/>.</summary>
     public MemoryLimiter Watches { get; } = new(totalBytes / 16, stallTimeoutMs: 20_000);
 
     /// <summary>The memory for new changes that are queued for slow watches, in bytes.</summary>

@@ -3,26 +3,28 @@ namespace RaftStore.Cluster.Limits;
 /// <summary>An owner of permits. An owner holds its permits until its client has read the data.</summary>
 internal interface IEvictable
 {
-    /// <summary>How many bytes have been sent to the owner's client so far.</summary>
+    /// <summary>The number of bytes sent to the client so far.</summary>
     long SentBytes { get; }
 
     /// <summary>Closes the owner's connection, which releases the owner's permits. Must not block.</summary>
     void Evict();
 }
 
-/// <summary>One share of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first. Thread-safe.</summary>
-/// <remarks>An owner, such as a connection, gets another permit only while the bytes that it holds are less than the limiter's free bytes. This rule is the
-/// dynamic threshold of Choudhury and Hahne (1998). Permits larger than a quarter of the capacity are not counted against the capacity. Only one owner at a
-/// time may hold such large permits. A stalled owner is evicted if other owners are waiting.</remarks>
+/// <summary>Enforces one of the limits of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first.
+/// Thread-safe.</summary>
+/// <remarks>Each permit has an owner, such as a connection. An owner gets another permit only if it holds fewer bytes than the limiter has free. This per-owner
+/// limit is known as a dynamic threshold (Choudhury and Hahne, 1998). A permit is oversized if it exceeds a quarter of the capacity. Oversized permits do not
+/// count towards the capacity, but only one owner at a time may hold them. If a client stops reading while others wait for memory, its connection is
+/// closed.</remarks>
 /// <param name="capacityBytes">The memory that this limiter manages, in bytes.</param>
-/// <param name="stallTimeoutMs">While other owners wait, an <see cref="IEvictable"/> counts as stalled unless it sends <see cref="MinProgressBytes"/> within
-/// this time.</param>
+/// <param name="stallTimeoutMs">The time within which an <see cref="IEvictable"/> must send <see cref="MinProgressBytes"/> to avoid eviction. The timeout
+/// applies only while others are waiting for memory.</param>
 internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 3000)
 {
     private const int MinProgressBytes = 64 << 10;
 
-    /// <summary>The stall timeout, as a number of periodic checks. The timeout counts checks instead of elapsed time, so that a pause of this process does not
-    /// cause evictions.</summary>
+    /// <summary>The number of periodic progress checks that make up the stall timeout. The timeout counts checks instead of elapsed time, so that a pause of
+    /// this process does not cause evictions.</summary>
     private const int MaxStalledSweeps = 6;
 
     private readonly Lock _gate = new();
@@ -36,7 +38,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     /// <summary>The memory that this limiter manages, in bytes.</summary>
     public long CapacityBytes => capacityBytes;
 
-    /// <summary>The limit for each owner is the number of free bytes multiplied by this factor.</summary>
+    /// <summary>One owner, such as a connection, may hold up to this factor times the limiter's free bytes.</summary>
     public int ThresholdFactor { get; init; } = 1;
 
     /// <summary>The largest permit, in bytes. The largest permit fits two values of the maximum size (a new and a previous value), in any encoding.</summary>
@@ -69,8 +71,8 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
         }
     }
 
-    /// <summary>Waits for a permit. Waiters are served in order, but a waiter is skipped until its permit fits.</summary>
-    /// <returns>Null on timeout, or if the permit can never fit.</returns>
+    /// <summary>Waits for a permit. Waiters are served in order, but those whose request does not fit yet are skipped.</summary>
+    /// <returns>Null on timeout, or if the request exceeds <see cref="MaxPermitBytes"/>.</returns>
     public async ValueTask<Permit?> AcquireAsync(object owner, long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
         TaskCompletionSource<Permit?> granted = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -170,7 +172,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
         public void Dispose() => ShrinkTo(0);
     }
 
-    /// <summary>The bytes that one owner holds, and the owner's last recorded progress.</summary>
+    /// <summary>Tracks how much memory one permit owner holds, and how much data it has sent.</summary>
     private sealed class OwnerMemoryUsage
     {
         public long Bytes { get; set; }

@@ -5,7 +5,7 @@ namespace RaftStore.Cluster.Settings;
 
 /// <summary>A host and a port, as written in the settings.</summary>
 /// <param name="Host">A name, or an IP address without brackets.</param>
-/// <param name="Port">0 means any free port.</param>
+/// <param name="Port">The port; 0 means any free port.</param>
 internal readonly record struct HostPort(string Host, int Port)
 {
     /// <summary><see cref="Host"/> as an IP address, or null if it is a name.</summary>

@@ -128,7 +128,7 @@ internal sealed record ServerSettings(FlagSet Flags)
         "Sends traces to this OpenTelemetry collector: over gRPC if its port is 4317, otherwise over HTTP. The standard OTEL_ variables set the protocol, "
         + "headers and sampling.", "OTEL_EXPORTER_OTLP_ENDPOINT, or no tracing");
 
-    /// <summary>After loading, true only if <c>--insecure</c> was given and other machines can reach one of the addresses.</summary>
+    /// <summary>In the loaded settings, true only if <c>--insecure</c> was given and other machines can reach one of the addresses.</summary>
     public bool IsInsecure { get; init; } = Flags.Switch("insecure",
         "Allows addresses other than loopback: for --listen without --tls-cert, for --peer-listen without --peer-tls-cert.");
 

@@ -201,7 +201,7 @@ internal static class SettingsLoader
         }
     }
 
-    /// <summary>Checks a group of flags: if any flag of the group is given, all its required flags must be given.</summary>
+    /// <summary>Checks flags that belong together. If any of the flags is given, every flag in <paramref name="required"/> must be given.</summary>
     private static void CheckTogether(FlagSet flags, string[] required, params string[] optional)
     {
         if (required.Concat(optional).FirstOrDefault(flags.Has) is { } given && Array.Find(required, name => !flags.Has(name)) is { } missing)

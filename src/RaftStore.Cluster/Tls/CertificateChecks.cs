@@ -48,7 +48,7 @@ internal static class CertificateChecks
     }
 
     /// <summary>Lists why clients would refuse these credentials. Each reason is a phrase without a subject, such as "is self-signed".</summary>
-    /// <param name="current">The credentials in use; null at startup. Clients are assumed to trust the CA that issued the current credentials.</param>
+    /// <param name="current">The credentials in use; null at startup. The check assumes that clients trust the CA that issued the certificate in use.</param>
     public static IEnumerable<string> ForClients(TlsCredentials credentials, TlsCredentials? current, ServerSettings settings)
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;
@@ -68,7 +68,8 @@ internal static class CertificateChecks
         }.OfType<string>();
     }
 
-    /// <summary>Describes the chain errors of a node's certificate, as a phrase without a subject; null if there are no errors.</summary>
+    /// <summary>Describes what is wrong with a node's certificate chain; null if nothing is wrong. The text omits the sentence's subject, which the caller
+    /// adds.</summary>
     public static string? DescribePeerFaults(X509ChainStatusFlags faults) => faults switch
     {
         X509ChainStatusFlags.NoError => null,

@@ -11,7 +11,7 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
 {
     public DateTime NotAfter => Certificate.TargetCertificate.NotAfter.ToUniversalTime();
 
-    /// <summary>The time at which a CA in the certificate's chain expires or all trusted CAs have expired, whichever comes first. Null if the files hold no
+    /// <summary>The earlier of two times: when the first CA in the certificate's chain expires, and when the last trusted CA expires. Null if the files hold no
     /// CA.</summary>
     public DateTime? CaNotAfter { get; private init; }
 
@@ -45,8 +45,8 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
     /// <summary>Accepts only certificates that one of the CAs has signed; see <see cref="TrustAnchors.FaultsOf"/>.</summary>
     public X509ChainPolicy? TrustOnlyAuthorities() => Authorities is null ? null : TrustAnchors.PolicyFor(Authorities);
 
-    /// <remarks>A trusted CA outside the chain may be left over from a CA rotation. The expiry of a CA outside the chain is ignored if another trusted CA
-    /// expires later.</remarks>
+    /// <remarks>Among the trusted CAs, only the latest expiry counts, because the others may be left over from a CA rotation. Every CA in the certificate's own
+    /// chain always counts.</remarks>
     private static DateTime? FindCaExpiry(X509Certificate2 own, X509Certificate2Collection intermediates, X509Certificate2Collection trusted)
     {
         using X509Chain chain = new() { ChainPolicy = TrustAnchors.PolicyFor(trusted) };

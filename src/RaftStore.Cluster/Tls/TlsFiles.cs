@@ -25,7 +25,7 @@ internal sealed class TlsFiles : IDisposable
 
     /// <summary>Reads the files.</summary>
     /// <param name="purpose">The certificates' purpose as shown in messages: "clients" or "nodes".</param>
-    /// <param name="findFaults">Takes the new and the current credentials, and lists why the other side would reject the new credentials.</param>
+    /// <param name="findFaults">Lists why the other side would reject the new credentials. The arguments are the new and the current credentials.</param>
     /// <exception cref="SettingsException">A file cannot be read, or its content is invalid.</exception>
     public TlsFiles(TlsPaths paths, string purpose, Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> findFaults, ILogger log)
     {
@@ -56,7 +56,7 @@ internal sealed class TlsFiles : IDisposable
     /// <summary>What the certificates are for, "clients" or "nodes".</summary>
     public string Purpose { get; }
 
-    /// <summary>The certificates in use. Read this property again for every connection.</summary>
+    /// <summary>The certificates in use. Do not cache the value across connections, because the certificates may be reloaded.</summary>
     public TlsCredentials Current => Volatile.Read(ref _current);
 
     /// <summary>Closes connections whose CA is no longer trusted.</summary>
@@ -82,8 +82,8 @@ internal sealed class TlsFiles : IDisposable
             TlsCredentials next = TlsCredentials.Read(now.Item1, now.Item2, now.Item3);
             CheckDates(next);
 
-            // Ignore validation errors that the old certificate also has. An existing error may be harmless, such as a mismatch for a host name that no client
-            // uses.
+            // Ignore validation errors that the old certificate also has. Some validation errors are harmless: for example, the certificate may lack a host
+            // name that no client uses.
             if (_findFaults(next, Current).Except(_findFaults(Current, null)).FirstOrDefault() is { } fault)
             {
                 throw new CryptographicException($"It {fault}");

@@ -15,7 +15,7 @@ public static class TrustAnchors
             TrustMode = X509ChainTrustMode.CustomRootTrust,
             RevocationMode = X509RevocationMode.NoCheck,
 
-            // With downloads on, an attacker's certificate could name any URL for its issuer, and this process would fetch that URL and wait.
+            // Never download issuer certificates: an attacker's certificate could make this process fetch any URL and wait for it.
             DisableCertificateDownloads = true,
         };
         policy.CustomTrustStore.AddRange(authorities);

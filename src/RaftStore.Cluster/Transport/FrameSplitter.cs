@@ -2,9 +2,9 @@ using RaftStore.Node;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Splits the bytes of one connection into frames. Frames are slices of a shared chunk. The receiver may keep a frame, so a chunk is never reused. Not
-/// thread-safe.</summary>
-/// <remarks>Four zero bytes in place of a frame are a keep-alive. Memory is allocated only as bytes arrive. The declared length is not trusted, because an
+/// <summary>Splits the bytes of one connection into frames. Frames are slices of a shared buffer (a chunk). Buffers are never reused, because the receiver may
+/// keep a reference to a frame. Not thread-safe.</summary>
+/// <remarks>A keep-alive consists of four zero bytes between frames. Memory is allocated only as bytes arrive. The declared length is not trusted, because an
 /// attacker could declare a huge frame with four bytes.</remarks>
 internal sealed class FrameSplitter : IDisposable
 {
@@ -18,7 +18,7 @@ internal sealed class FrameSplitter : IDisposable
     /// doubles whenever it is full, and the bytes are copied.</summary>
     public const int MaxFirstBytes = 272 << 10;
 
-    /// <summary>A chunk with less free space than this is replaced, because each receive costs a system call.</summary>
+    /// <summary>The receive buffer is replaced when it has less free space than this, to avoid many small reads from the socket.</summary>
     private const int MinFreeBytes = 8 << 10;
 
     private readonly Func<ReadOnlyMemory<byte>, string?> _deliver;
@@ -32,8 +32,8 @@ internal sealed class FrameSplitter : IDisposable
     private int _ownLength;
     private long _taken;
 
-    /// <summary>Passes every complete frame to <paramref name="deliver"/>, which returns an error message for an invalid frame, or null.</summary>
-    /// <param name="deliver">Receives a frame.</param>
+    /// <summary>Creates a splitter that passes every complete frame to <paramref name="deliver"/>.</summary>
+    /// <param name="deliver">Receives a frame. Returns null if the frame is valid, and an error message otherwise.</param>
     /// <param name="maxLengthBytes">The longest frame accepted.</param>
     /// <param name="memory">A limit for long frames, shared with other connections; null for no such limit.</param>
     public FrameSplitter(Func<ReadOnlyMemory<byte>, string?> deliver, int maxLengthBytes = PeerFrames.MaxLengthBytes, FrameMemoryLimit? memory = null)

@@ -2,8 +2,8 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Checks that a certificate belongs to a member. This node's own member list is not enough, because the leader may have joined while this node was
-/// down. The check therefore also asks the known members for their member lists. Thread-safe; calls block.</summary>
+/// <summary>Checks that a certificate belongs to a member. This node's member list may be outdated: even the leader may have joined while this node was down.
+/// To find new members, this class asks the known members for their member lists. Thread-safe; calls block.</summary>
 internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSockets sockets, PeerLimits limits)
 {
     /// <summary>The maximum response size. The limit leaves room for <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and
@@ -25,7 +25,7 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
             return true;
         }
 
-        // All waiting connections share one round of probes. A flood of connections therefore causes no extra probes, and cannot starve a real member.
+        // All waiting connections share one round of probes, so a flood of connections causes no extra probes and cannot starve a real member.
         if (_asking.TryEnter(limits.ConnectTimeoutMs))
         {
             try
@@ -53,7 +53,8 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
             IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id && !member.IsReadReplica);
             _heard = [.. others.SelectMany(member => transport.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
 
-            // If the probes are slow, the waiting member's handshake may time out. Cache the probe responses long enough for the member to retry its handshake.
+            // A connecting member's handshake may time out while this node is probing the other members. Cache the probe responses long enough for the member
+            // to retry its handshake.
             _nextRoundMs = Environment.TickCount64 + (2 * limits.RedialMaxMs);
         }
     }

@@ -8,7 +8,8 @@ internal static class MisdirectedHttpResponder
 {
     private const int MaxMethodLength = 7;
 
-    /// <summary>How many bytes of a request to read before the connection is closed. Closing the connection earlier could discard the response.</summary>
+    /// <summary>How many bytes of a request to read before the connection is closed. If a connection is closed with unread request data, the client may never
+    /// receive the response.</summary>
     private const int MaxDrainedBytes = 64 << 10;
 
     private static readonly byte[] Response = Format();

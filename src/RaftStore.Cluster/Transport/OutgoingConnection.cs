@@ -7,8 +7,8 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>One channel to one peer. A dedicated thread connects, performs the handshake, sends queued frames, and reconnects when the connection is lost.
 /// <see cref="Send"/> never blocks.</summary>
 /// <remarks> If nothing is queued, the caller's thread sends a short frame directly. Any bytes that the kernel does not accept at once are queued. A direct
-/// send saves a thread wake-up. All other frames are queued, and the channel's thread sends them in batches. Measured on two cores, a round trip of 300 bytes
-/// over loopback costs 18–23 µs of processor time with direct sends, and 38–43 µs through the queue. </remarks>
+/// send saves a thread wake-up. All other frames are queued, and the channel's thread sends them in batches. On two cores, a 300-byte round trip over loopback
+/// takes 18–23 µs of CPU time with direct sends. With queued sends, the round trip takes 38–43 µs. </remarks>
 internal sealed class OutgoingConnection : IDisposable
 {
     private readonly Lock _gate = new();
@@ -37,7 +37,7 @@ internal sealed class OutgoingConnection : IDisposable
     /// <summary>Creates the channel, but does not connect yet.</summary>
     /// <param name="peer">The member to reach.</param>
     /// <param name="addresses">Addresses to try, the most likely first; at least one. Called before every attempt.</param>
-    /// <param name="statusOf">Returns the text to log after a node's id.</param>
+    /// <param name="statusOf">Returns a suffix for log messages that marks a peer as a non-member.</param>
     /// <param name="setting">The options shared by all channels of the node.</param>
     public OutgoingConnection(PeerIdentity self, Member peer, PeerChannel channel, Func<IReadOnlyList<string>> addresses,
         Func<NodeId, string> statusOf, OutgoingConnectionOptions setting)
@@ -95,8 +95,8 @@ internal sealed class OutgoingConnection : IDisposable
         return true;
     }
 
-    /// <summary>Called when the peer is known to be alive. Skips the reconnect backoff, and checks whether the current connection is stale, for example because
-    /// the peer has restarted.</summary>
+    /// <summary>Call this method when there is evidence that the peer is alive. Skips the reconnect backoff, and checks whether the current connection is
+    /// stale, for example because the peer has restarted.</summary>
     public void Probe()
     {
         lock (_gate)
@@ -169,7 +169,8 @@ internal sealed class OutgoingConnection : IDisposable
             long connectedMs = Environment.TickCount64;
             string why = SendUntilLost(ref socket, address);
 
-            // Always reset the control channel's backoff. Without the reset, a few broken connections could delay heartbeats for an election timeout.
+            // Always reset the control channel's backoff. If the backoff kept growing, a few broken connections could delay heartbeats long enough to trigger
+            // an election.
             if (_channel == PeerChannel.Control || Environment.TickCount64 - connectedMs > _limits.RedialMaxMs)
             {
                 delay.Reset();
@@ -268,7 +269,7 @@ internal sealed class OutgoingConnection : IDisposable
     }
 
     /// <summary>Sends until the queue is empty. No other thread sends meanwhile, because <see cref="_isSending"/> is set.</summary>
-    /// <param name="staysSending">True to leave <see cref="_isSending"/> set afterwards, which keeps other threads from sending.</param>
+    /// <param name="staysSending">If true, <see cref="_isSending"/> stays set when this method returns, so other threads still cannot send.</param>
     /// <returns>Why the connection ended, or null.</returns>
     private string? Drain(PeerSocket socket, bool staysSending = false)
     {
@@ -331,8 +332,8 @@ internal sealed class OutgoingConnection : IDisposable
         }
     }
 
-    /// <summary>Waits for the reconnect backoff. If the peer is known to be alive, the wait ends early, but never before the minimum backoff. The minimum keeps
-    /// two nodes that close each other's connections from reconnecting in a tight loop.</summary>
+    /// <summary>Waits for the reconnect backoff. If the peer is known to be alive, the wait ends early, but never before the minimum backoff. Without a minimum
+    /// wait, two nodes that keep closing each other's connections would reconnect in a tight loop.</summary>
     private void WaitToRedial(int delayMs)
     {
         long startMs = Environment.TickCount64;

@@ -16,8 +16,8 @@ internal interface IBootstrapHandler
 
 /// <summary>Serves connections on the peer port: performs the handshake, then passes the connection to the bootstrap handler or the running node. Rejected
 /// connections are closed and counted.</summary>
-/// <param name="self">This node's identity before it has a cluster.</param>
-/// <param name="describe">Describes this node for a probe, given the sender's name and peer address.</param>
+/// <param name="self">The identity that this node uses until it belongs to a cluster.</param>
+/// <param name="describe">Builds this node's response to a probe. The arguments are the sender's name and peer address.</param>
 /// <param name="sockets">Opens and counts connections.</param>
 internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerInfo> describe, PeerLimits limits, PeerSockets sockets, ILogger log)
 {
@@ -31,13 +31,15 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     /// <inheritdoc cref="HandshakeResponse.Incarnation"/>
     public ulong Incarnation { get; init; }
 
-    /// <summary>Passes bootstrap connections to this handler from now on. Before this call, initial members get a retryable refusal.</summary>
+    /// <summary>Passes bootstrap connections to this handler from now on. Until this method is called, bootstrap connections are refused with a retryable
+    /// error.</summary>
     public void Open(IBootstrapHandler bootstrap) => Volatile.Write(ref _bootstrap, bootstrap);
 
     /// <summary>Refuses bootstrap connections from now on. The refusal is retryable.</summary>
     public void CloseBootstrap() => Volatile.Write(ref _bootstrap, null);
 
-    /// <summary>Passes the connections of members to this transport from now on. Before this call, members get a retryable refusal.</summary>
+    /// <summary>Passes the connections of members to this transport from now on. Until this method is called, members' connections are refused with a retryable
+    /// error.</summary>
     public void Open(PeerTransport transport)
     {
         _members = new MemberCertificateCheck(transport, sockets, limits);
@@ -69,7 +71,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
 
             if (response.Refusal == HandshakeRefusal.Target && transport?.Members.IsMember(new NodeId(request.SenderId)) == true)
             {
-                // The sender has not applied a membership change yet. The sender mistakes this node for a former member with the same name or address.
+                // The sender's member list is outdated, so the sender takes this node for a former member that had the same name or address.
                 sockets.Meter.CountHandshakeRefused();
                 return;
             }
@@ -110,14 +112,15 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
         }
     }
 
-    /// <summary>Adds this build's versions to a response. Refusals omit the versions, because the receiver is not trusted.</summary>
+    /// <summary>Adds this build's versions to a response. A refused peer is not trusted, so it is not told which versions this node runs.</summary>
     private static HandshakeResponse WithVersions(HandshakeResponse response) => response.Refusal != HandshakeRefusal.None
         ? response : response with { ProgramVersion = ServerVersion.Text, MaxRulesVersion = (int)Kv.RulesVersion.Latest };
 
     /// <exception cref="HandshakeException">The certificate does not belong to the sender.</exception>
     private HandshakeResponse Respond(PeerSocket socket, HandshakeRequest request, PeerTransport? transport, IBootstrapHandler? bootstrap)
     {
-        // During the bootstrap, members have no ids, so look up the sender by name. After the bootstrap, match both id and name, because names can be reused.
+        // During the bootstrap, members have no ids, so look up the sender by name. Once the cluster is formed, look up the sender by both id and name, because
+        // a new member can reuse a name.
         Member? known = transport is null ? null : _members!.FindKnown(request);
         string? address = request.Channel == HandshakeChannel.Bootstrap ? bootstrap?.AddressOf(request.SenderName) : known?.PeerAddress;
         socket.CheckIsOf(request.SenderName, address ?? request.PeerAddress);

@@ -6,10 +6,11 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>Opens the connections of one channel to one peer, and logs failures. Calls block. Not thread-safe.</summary>
-/// <param name="statusOf">Returns the text to log after a node's id.</param>
+/// <param name="statusOf">Returns a suffix for log messages that marks a peer as a non-member.</param>
 internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> statusOf, OutgoingConnectionOptions setting)
 {
-    /// <summary>The delay before retrying a failed handshake with new certificates, in milliseconds. The peer may not trust the new CA yet.</summary>
+    /// <summary>How long to wait before offering this node's new certificates to the peer again, in milliseconds. A peer rejects new certificates until it
+    /// trusts their CA.</summary>
     private const int TrialPauseMs = 5000;
 
     private TlsCredentials? _credentials;
@@ -24,7 +25,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
         return TryHandshake(address, HandshakeRules.CreateRequest(self, peer, channel));
     }
 
-    /// <summary>True if this node's certificates have changed since it connected, and the peer accepts the new certificates.</summary>
+    /// <summary>True if this node has loaded new certificates since connecting, and a test handshake shows that the peer accepts them.</summary>
     public bool HasNewCertificates(string address)
     {
         if (ReferenceEquals(_credentials, setting.Sockets.Credentials) || Environment.TickCount64 < _nextTrialMs)

@@ -38,22 +38,23 @@ internal sealed record PeerLimits
     /// <summary>The first wait before reconnecting, in milliseconds; it doubles up to <see cref="RedialMaxMs"/>.</summary>
     public int RedialMinMs { get; init; } = 50;
 
-    /// <summary>The longest wait before reconnecting, in milliseconds. A restarted peer is reconnected within roughly this time.</summary>
+    /// <summary>The longest wait before reconnecting, in milliseconds. After a peer restarts, this node reconnects to it within roughly this time.</summary>
     public int RedialMaxMs { get; init; } = 1000;
 
     /// <summary>How long a removed member stays connected, in milliseconds. The delay gives the leader enough time to notify the member of its
     /// removal.</summary>
     public int LingerMs { get; init; } = 30_000;
 
-    /// <summary>How often to look for removed members, in milliseconds. A member that missed its removal is notified in its next handshake.</summary>
+    /// <summary>How often to look for removed members, in milliseconds. If a member has not heard that it was removed, it is told in its next
+    /// handshake.</summary>
     public int LingerCheckMs { get; init; } = 5000;
 
-    /// <summary>Memory for long frames from non-members, not counting the first <see cref="FrameSplitter.MaxFirstBytes"/> of each frame. The limit leaves room
-    /// for two frames of maximum length, because a non-member may be a leader that joined recently.</summary>
+    /// <summary>The memory limit for incomplete frames from non-members. The first <see cref="FrameSplitter.MaxFirstBytes"/> of each frame do not count. The
+    /// limit allows two frames of maximum length, because an unknown peer may be a newly added leader.</summary>
     public const long MaxNonMemberFrameBytes = 2L * PeerFrames.MaxLengthBytes;
 
-    /// <summary>The longest frame accepted on a channel. The bulk channel carries entries and forwarded writes, so it has the highest limit. The control and
-    /// snapshot channels only need room for the largest possible member list.</summary>
+    /// <summary>The longest frame accepted on a channel. The bulk channel carries entries and forwarded writes, so it has the highest limit. On the control and
+    /// snapshot channels, the limit only has to allow a frame with the largest possible member list.</summary>
     public static int MaxFrameBytes(PeerChannel channel) => channel == PeerChannel.Bulk ? PeerFrames.MaxLengthBytes : 4 << 20;
 
     /// <summary>The capacity of a channel's send queue, in bytes. Frames that do not fit are dropped, and the Raft core resends them. An empty queue accepts a

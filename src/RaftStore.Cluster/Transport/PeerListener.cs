@@ -27,8 +27,8 @@ internal sealed class PeerListener : IDisposable
     private readonly Action<Exception> _onFatal;
     private readonly Thread _thread;
 
-    /// <summary>Binds the port. Connections wait until <see cref="Start"/>.</summary>
-    /// <param name="address">host:port.</param>
+    /// <summary>Binds the port. No connection is accepted until <see cref="Start"/> is called.</summary>
+    /// <param name="address">The address, as host:port.</param>
     /// <param name="acceptor">Serves the connections.</param>
     /// <param name="sockets">Encrypts connections.</param>
     /// <param name="onFatal">Called from any thread if the node has failed.</param>
@@ -168,7 +168,8 @@ internal sealed class PeerListener : IDisposable
         }
         catch (OutOfMemoryException e)
         {
-            // The frame does not fit in memory. Fail the node, because the peer would otherwise reconnect and resend the same committed data forever.
+            // The frame does not fit in memory. Stop the node with a fatal error. If only the connection were closed, the peer would reconnect and resend the
+            // same committed data forever.
             _onFatal(e);
         }
         catch (Exception e)

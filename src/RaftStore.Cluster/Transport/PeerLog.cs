@@ -2,8 +2,8 @@ using RaftStore.Node;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Log lines of the peer connections: event ids 2000 to 2099. The log field "Standing" says that a peer is not a member; the field is empty for
-/// members.</summary>
+/// <summary>Log lines of the peer connections: event ids 2000 to 2099. The "Standing" placeholder is empty for a member, and marks any other peer as a
+/// non-member.</summary>
 internal static partial class PeerLog
 {
     [LoggerMessage(2000, LogLevel.Information, "Listening for peers on {Address}")]

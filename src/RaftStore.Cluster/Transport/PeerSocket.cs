@@ -5,8 +5,8 @@ using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>One TCP connection to a peer, encrypted after <see cref="Encrypt"/>. One thread reads and one thread sends. Any thread may close the
-/// connection.</summary>
+/// <summary>One TCP connection to a peer. The connection uses TLS once <see cref="Encrypt"/> has been called. One thread reads and one thread sends. Any thread
+/// may close the connection.</summary>
 internal sealed class PeerSocket : IDisposable
 {
     /// <summary>The maximum number of buffers in one send. A send with more buffers would make the runtime allocate memory.</summary>
@@ -98,7 +98,7 @@ internal sealed class PeerSocket : IDisposable
     }
 
     /// <summary>Reads the available bytes, or waits until some arrive.</summary>
-    /// <returns>0 at the end of the stream, -1 on timeout.</returns>
+    /// <returns>The number of bytes read; 0 at the end of the stream, or -1 on timeout.</returns>
     /// <exception cref="SocketException">The connection broke.</exception>
     public int Receive(Span<byte> target, int timeoutMs) => _tls is { } tls ? tls.Receive(target, timeoutMs) : ReceivePlain(target, timeoutMs);
 

@@ -7,7 +7,7 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>Opens, accepts and counts a node's peer connections. The connections use TLS if the node has certificates.</summary>
 internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certificates = null)
 {
-    /// <summary>The connect timeout is divided among the addresses of a host name, but each address gets at least 1/MaxShares of it.</summary>
+    /// <summary>The connect timeout is split among a host's IP addresses, but into no more than this many parts.</summary>
     private const int MaxShares = 4;
 
     /// <summary>Counts connections and bytes.</summary>
@@ -16,12 +16,12 @@ internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certific
     /// <summary>This node's current certificates; null for none.</summary>
     public TlsCredentials? Credentials => certificates?.Current;
 
-    /// <summary>The trusted certificate names. A node whose certificate has a trusted name is accepted as a member, even if it is not in this node's member
+    /// <summary>The trusted certificate names. A peer whose certificate has a trusted name is accepted even if the peer is missing from this node's member
     /// list.</summary>
     public IReadOnlyList<string> TrustedNames { get; init; } = [];
 
     /// <summary>Connects, and performs the mutual TLS handshake if the node has certificates.</summary>
-    /// <param name="address">host:port.</param>
+    /// <param name="address">The address, as host:port.</param>
     /// <exception cref="SocketException">The host name is unknown, or none of its addresses accepted the connection in time.</exception>
     /// <exception cref="HandshakeException">One side does not trust the other side's certificate.</exception>
     /// <exception cref="FormatException">The address is malformed.</exception>

@@ -8,9 +8,9 @@ using RaftStore.Cluster.Tls;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>Encrypts one connection between nodes with TLS. Each side must have a certificate from a CA that the other side trusts.</summary>
-/// <remarks>A sender must never block, and <see cref="SslStream"/> cannot do partial writes. This class therefore buffers the encrypted bytes, and reports the
-/// data as sent only when the kernel has taken all of it. While the data is unsent, the caller retries with the same bytes, which are not encrypted
-/// again.</remarks>
+/// <remarks>A sender must never block, and <see cref="SslStream"/> cannot do partial writes. This class buffers the encrypted bytes, and reports a send as
+/// complete only when the kernel has accepted them all. After an incomplete send, the caller must retry with the same bytes. A retry continues from the buffer,
+/// without encrypting the bytes again.</remarks>
 internal sealed class PeerTlsStream : IDisposable
 {
     /// <summary>The maximum number of bytes to encrypt at a time.</summary>

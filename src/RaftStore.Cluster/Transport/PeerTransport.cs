@@ -10,8 +10,8 @@ namespace RaftStore.Cluster.Transport;
 /// its connections share are thread-safe.</summary>
 /// <remarks> A connection carries frames in one direction only, from the node that opened it. If two nodes dial each other at the same time, both connections
 /// are kept. The incoming and the outgoing connection can fail independently. The transport takes its member list from the Raft configuration. A removed member
-/// stays connected for a while, so that it learns of its removal. An unknown node of the same cluster is also served, because it may be a new member and this
-/// node's log may be behind (<see cref="MemberCertificateCheck"/>). </remarks>
+/// stays connected for a while, so that it learns of its removal. The transport also accepts an unknown node of the same cluster, which may be a new member
+/// that is not in this node's log yet (see <see cref="MemberCertificateCheck"/>). </remarks>
 internal sealed class PeerTransport : IPeerTransport, IDisposable
 {
     private const int Channels = 3;
@@ -39,7 +39,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     private OutgoingConnectionOptions? _setting;
     private bool _isStopped;
 
-    /// <summary>Creates the transport. It does not connect before <see cref="Start"/>.</summary>
+    /// <summary>Creates the transport. The transport opens no connections until <see cref="Start"/> is called.</summary>
     /// <param name="members">Returns the members as of the last applied entry; called from any thread.</param>
     /// <param name="addressesOf">Addresses to try for a member, the most likely first; at least one. Called before every attempt.</param>
     public PeerTransport(PeerIdentity self, Func<Configuration> members, Func<Member, IReadOnlyList<string>> addressesOf, PeerLimits limits,
@@ -247,7 +247,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     }
 
     /// <summary>Removes an incoming connection that has ended.</summary>
-    /// <returns>The member's link if this was its last connection, so that all its frames have been delivered; otherwise null.</returns>
+    /// <returns>The member's link if the member has no incoming connections left; otherwise null.</returns>
     private PeerLink? Forget(PeerSocket socket, NodeId peer, PeerChannel channel, PeerCallbacks events)
     {
         lock (_gate)
@@ -325,7 +325,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     }
 
     /// <summary>Updates a node's description. An open connection is kept even if the address has changed, so that no frames are lost. The handshake has already
-    /// verified the peer. The new address is used at the next reconnect.</summary>
+    /// verified the peer. A changed peer address takes effect at the next reconnect.</summary>
     private void Redescribe(PeerLink link, Member peer, bool isNonMember)
     {
         if (link.Peer.PeerAddress == peer.PeerAddress && link.IsNonMember == isNonMember)
@@ -340,7 +340,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>The text to log after a node's id; empty for a member.</summary>
+    /// <summary>A suffix for log messages that marks a peer as a non-member; empty for a member.</summary>
     private string StatusOf(NodeId peer) => Links.GetValueOrDefault(peer) is { IsNonMember: true } ? ", not a known member" : "";
 
     private bool TryAddNonMember(Member sender)
@@ -420,9 +420,8 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>Addresses to try for a peer; the address from the peer's handshake comes last. The handshake address is needed to reach a peer that has moved,
-    /// until the configuration has the peer's new address. A wrong address does no harm, because the handshake checks the cluster id and both node
-    /// ids.</summary>
+    /// <summary>Addresses to try for a peer; the address from the peer's handshake comes last. If a peer has moved, its handshake reports the new address
+    /// before the configuration does. A wrong address does no harm, because the handshake checks the cluster id and both node ids.</summary>
     public IReadOnlyList<string> AddressesOf(Member peer)
     {
         IReadOnlyList<string> said = _addressesOf(peer);
@@ -448,7 +447,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         {
             Volatile.Write(ref _versions, _versions.SetItem(peer, response.ProgramVersion));
 
-            // A new incarnation means that the peer has restarted. Comparing incarnations detects a leader that restarted too quickly for a probe to fail.
+            // A new incarnation means that the peer has restarted. This check detects a leader that restarted so quickly that no probe failed.
             ulong previous = _incarnations.GetValueOrDefault(peer);
             _incarnations[peer] = response.Incarnation;
             if (previous != 0 && response.Incarnation != 0 && previous != response.Incarnation)
@@ -474,7 +473,8 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 /// <param name="Receive">Called for each received frame. Returns an error message for an invalid frame, or null.</param>
 /// <param name="Connected">A channel to a peer is ready to send.</param>
 /// <param name="Lost">A channel to a peer has failed, and its queued frames are lost.</param>
-/// <param name="Removed">A member reports that this node was removed from the cluster. The argument names the reporting member and the reason.</param>
+/// <param name="Removed">A member reports that this node was removed from the cluster. The callback's argument is a text with the reporting member's name and
+/// the reason.</param>
 internal sealed record PeerCallbacks(
     Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> Receive,
     Action<NodeId, PeerChannel> Connected,

@@ -11,8 +11,9 @@ internal static class ProbeClient
     public const int MaxResponseBytes = 16 << 10;
 
     /// <summary>Sends one probe.</summary>
-    /// <param name="address">host:port.</param>
-    /// <param name="timeoutMs">Timeout for connecting, and again for the response, in milliseconds. DNS resolution is not included.</param>
+    /// <param name="address">The address, as host:port.</param>
+    /// <param name="timeoutMs">The timeout in milliseconds, applied separately to connecting and to waiting for the response. DNS resolution is not
+    /// included.</param>
     /// <exception cref="SocketException">The address is unreachable, or the host name is unknown.</exception>
     /// <exception cref="HandshakeException">The response is not from a compatible RaftStore node.</exception>
     /// <exception cref="FormatException">The address is malformed.</exception>
@@ -47,6 +48,7 @@ internal static class ProbeClient
         }
     }
 
-    /// <summary>Whether the host that a node advertises resolves to the probed address. Discovery probes IP addresses, but certificates name hosts.</summary>
+    /// <summary>Whether the host that a node advertises resolves to the probed address. This check is needed because discovery uses IP addresses, whereas
+    /// certificates contain host names.</summary>
     private static bool LeadsTo(string stated, string called) => PeerAddress.Parse(stated).Resolve().Intersect(PeerAddress.Parse(called).Resolve()).Any();
 }

@@ -5,7 +5,7 @@ namespace RaftStore.Kv.Archive;
 
 /// <summary>Describes a list of archived changes: all changes of the revisions after <paramref name="AfterRevision"/>, up to <paramref name="Revision"/>.
 /// </summary>
-/// <param name="AppliedIndex">The index of the last log entry that the list covers.</param>
+/// <param name="AppliedIndex">The index of the last Raft log entry whose changes are in this list.</param>
 /// <param name="TimeMs">When the list was written, in milliseconds since 1970.</param>
 /// <param name="Keys">The number of live keys at <paramref name="Revision"/>.</param>
 /// <param name="Changes">The number of changes; 0 if only users or settings changed.</param>
@@ -49,7 +49,7 @@ internal static class ChangeArchiveFormat
 
     internal static ReadOnlySpan<byte> Magic => "RSKVCHGS"u8;
 
-    /// <summary>The tables that are archived with the changes. The tables that are not archived change all the time, and a restore does not need
+    /// <summary>The tables that are archived with the changes. All other tables are left out, because they change constantly and a restore does not need
     /// them.</summary>
     internal static TableView[] TablesOf(KvView view) =>
         [view.Table<SettingsView>(), view.Table<AuthView>(), view.Table<RulesVersionView>(), view.Table<QuotasView>().WithoutUsage()];

@@ -3,7 +3,7 @@ using RaftStore.Kv.Tables;
 namespace RaftStore.Kv.Archive;
 
 /// <summary>One archived change. The key and the value are valid until the next change is read.</summary>
-/// <param name="Version">0 for a deletion.</param>
+/// <param name="Version">The key's version; 0 for a deletion.</param>
 /// <param name="Lease">The key's lease, or null. The lease's TTL is 0 if the lease had already ended when the change was archived.</param>
 internal readonly record struct ArchivedChange(long Revision, long TimeMs, long Version, KvLease? Lease, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value);
 

@@ -7,13 +7,14 @@ using RaftStore.Kv.Tables;
 namespace RaftStore.Kv.Archive;
 
 /// <summary>Rolls a store from a backup forward, by applying archived changes up to a revision or a time. Not thread-safe.</summary>
-/// <remarks>Keys keep their original revisions, versions and leases. A revision is never applied in part. Users and settings come from the last replayed change
-/// list written at or before the target time. Lease renewals, locks and logins are not archived, so the backup's copies may be outdated. The replay removes all
-/// locks, all logins and all leases without keys, and renews the remaining leases. The replay compacts history as it goes, so it needs no more memory than a
-/// node.</remarks>
+/// <remarks>Keys keep their original revisions, versions and leases. A revision is never applied in part. Each change list also holds a copy of the users and
+/// settings. The restored users and settings come from the last replayed list that was written by the target time. Lease renewals, locks and logins are not
+/// archived, so the backup's copies may be outdated. The replay removes all locks, all logins and all leases without keys, and renews the remaining leases. The
+/// replay compacts history as it goes, so it needs no more memory than a node.</remarks>
 public sealed class ChangeArchiveReplayer
 {
-    /// <summary>The fallback TTL for a lease that ended before its key was archived. This TTL gives an operator time to inspect the key.</summary>
+    /// <summary>The TTL for a restored lease whose original TTL is unknown, because the lease ended before its key was archived. Ten minutes give an operator
+    /// time to inspect the restored key.</summary>
     internal const long UnknownTtlMs = 10 * 60_000;
 
     /// <summary>Memory is reclaimed after this many revisions.</summary>
@@ -25,12 +26,13 @@ public sealed class ChangeArchiveReplayer
     private readonly long _lastTimeMs;
 
     // All changes up to this revision have been applied. The store's own revision can be lower, because a change list may end with revisions that changed no
-    // key. The replay skips these empty revisions if they might be later than the target time.
+    // key. The store does not advance to a revision without key changes if that revision might be later than the target time.
     private long _covered;
 
     /// <summary>Prepares a store for the replay. Nothing else may use the store.</summary>
     /// <param name="lastRevision">The last revision to apply; at least the store's revision.</param>
-    /// <param name="lastTimeMs">The replay stops at the first revision that is later than this, in milliseconds since 1970.</param>
+    /// <param name="lastTimeMs">The target time, in milliseconds since 1970. The replay stops before the first revision that is later than the target
+    /// time.</param>
     public ChangeArchiveReplayer(KvStore store, long lastRevision = long.MaxValue, long lastTimeMs = long.MaxValue)
     {
         (_store, _state, _lastRevision, _lastTimeMs) = (store, store.State, lastRevision, lastTimeMs);
@@ -47,14 +49,15 @@ public sealed class ChangeArchiveReplayer
         EndRevision(publishes: true);
     }
 
-    /// <summary>The log index in the original cluster from which the store's users and settings were taken.</summary>
+    /// <summary>The original cluster's log index at the time that the restored users and settings were copied.</summary>
     public long AppliedIndex { get; private set; }
 
     /// <summary>Applies the changes that the store lacks, up to the target revision or time. Reads the list to its end, and publishes the result.</summary>
-    /// <returns>False if the list goes beyond the target revision, or has a change after the target time; the caller must not apply further lists. The time at
-    /// which a list was written never ends the replay: a partitioned node can write a late list that lacks earlier changes.</returns>
-    /// <exception cref="FormatException">The change list is invalid, begins after the store's revision, or belongs to another history than the backup. The
-    /// store must be discarded.</exception>
+    /// <returns>False if the list goes beyond the target revision, or has a change after the target time; the caller must not apply further lists. The replay
+    /// continues even if the list itself was written after the target time. A partitioned node may write a list late, and still lack changes from before the
+    /// target time.</returns>
+    /// <exception cref="FormatException">The change list is invalid, begins after the store's revision, or does not continue the backup's history. After this
+    /// exception, discard the store.</exception>
     public bool Apply(ChangeArchiveReader changes)
     {
         ChangeArchiveHeader header = changes.Header;
@@ -80,8 +83,8 @@ public sealed class ChangeArchiveReplayer
 
                 EndRevision(publishes: _state.AppliedIndex % ReclaimInterval == 0);
 
-                // If the change list has a newer rules version, use the list's tables even if the list was written after the target time. The list's changes
-                // may need the newer rules.
+                // The list's changes may depend on a newer rules version. If the list has a newer rules version, apply the list's users, settings and other
+                // tables, even if they are later than the target time.
                 if (isInTime || changes.Tables.Get<RulesVersionTable>().Version > _state.Rules)
                 {
                     UseTables(changes);
@@ -113,7 +116,7 @@ public sealed class ChangeArchiveReplayer
     private static FormatException Diverged(FormattableString how) =>
         ChangeArchiveReader.Invalid($"The changes belong to another history than the backup: {FormattableString.Invariant(how)}.");
 
-    /// <summary>Begins applying a log entry, and compacts all history. The first change in that log entry gets the given revision.</summary>
+    /// <summary>Begins applying a log entry, and compacts all history. The entry's first change gets the given revision.</summary>
     private void BeginRevision(long revision)
     {
         _state.BeginEntry(_state.AppliedIndex + 1, _state.ClusterTimeMs);
@@ -142,7 +145,8 @@ public sealed class ChangeArchiveReplayer
         }
     }
 
-    /// <summary>Applies the archived quota limits, and takes the usage from this store's keys. Quotas are not enforced during the replay.</summary>
+    /// <summary>Restores the archived quota limits. Each quota's usage is taken from the keys in this store. Quotas are not enforced during the
+    /// replay.</summary>
     private void UseQuotas(QuotaTable archived)
     {
         IEnumerable<SetQuotaCommand> removals = _state.Quotas.Freeze().All.Where(quota => archived.Find(quota.Prefix.Span) is null)

@@ -5,13 +5,13 @@ namespace RaftStore.Kv.Auth;
 /// <param name="IsToken">True for a machine's token.</param>
 /// <param name="Number">Identifies the account for as long as it exists. An account recreated with the same name gets a new number.</param>
 /// <param name="Secret">The hash of the password or the token; empty if there is none.</param>
-/// <param name="SecretRevision">The auth revision at which the secret was last changed. Logins with an older password are invalid.</param>
+/// <param name="SecretRevision">The auth revision at which the secret was last changed. Changing the password invalidates all earlier logins.</param>
 /// <param name="ExpiresMs">When a token expires, in milliseconds since 1970; 0 for never.</param>
 /// <param name="Roles">The names of the account's roles.</param>
 public sealed record AuthAccount(
     string Name, bool IsToken, long Number, string Secret, long SecretRevision, long ExpiresMs, IReadOnlyList<string> Roles) : AuthRecord(Name)
 {
-    /// <summary>The number of the cluster's own account. Nodes use this account for internal work, and it has all permissions.</summary>
+    /// <summary>The account number that identifies the cluster itself. Nodes use this account for internal work, and it has all permissions.</summary>
     public const long ClusterNumber = 1;
 
     /// <summary>The <see cref="Secret"/> of a user whose password was left empty. No password matches it.</summary>

@@ -31,7 +31,7 @@ public abstract record AuthRecord(string Name)
     /// <summary>True if the text is a valid name: 1 to <see cref="MaxNameLength"/> characters.</summary>
     public static bool IsName(string text) => text.Length is >= 1 and <= MaxNameLength;
 
-    /// <summary>True for a short name of letters, digits, '.', '_' and '-'. Before rules version 4, every name must be such a plain name.</summary>
+    /// <summary>True for a short name of letters, digits, '.', '_' and '-'. Before rules version 4, every name must pass this check.</summary>
     public static bool IsPlainName(string text) =>
         text.Length is >= 1 and <= MaxPlainNameLength && text.All(character => char.IsAsciiLetterOrDigit(character) || character is '.' or '_' or '-');
 

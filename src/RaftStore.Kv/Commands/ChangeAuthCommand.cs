@@ -4,8 +4,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Changes users, roles and tokens atomically. The command is a compare-and-swap on the revision of <see cref="Tables.AuthView"/>. If that revision
-/// has changed, the command fails and the proposer must retry.</summary>
+/// <summary>Changes users, roles and tokens atomically. The command is a compare-and-swap on the revision of <see cref="Tables.AuthView"/>. If the auth table's
+/// revision has changed, the command fails and the proposer must retry.</summary>
 /// <param name="Revision">The expected revision.</param>
 /// <param name="IsEnabled">Whether authentication is on after the change.</param>
 /// <remarks>
@@ -77,8 +77,8 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
     private AuthRecordId[] Removals { get; }
 
-    /// <remarks>Returns false, so that an operator can revoke permissions while disks are full. The store cannot grow much, because the number of records is
-    /// limited.</remarks>
+    /// <remarks>Returns false, so that an operator can revoke permissions while disks are full. This command can add only a little data, because the number of
+    /// users, roles and tokens is limited.</remarks>
     static bool ICommand<ChangeAuthCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     static string? ICommand<ChangeAuthCommand>.Read(ReadOnlySpan<byte> bytes, out ChangeAuthCommand command)

@@ -73,8 +73,8 @@ internal static class CommandLayout
 
     /// <summary>Reads the bytes that <see cref="WriteKeyWrite"/> wrote.</summary>
     /// <param name="headerBytes">Number of bytes before the key.</param>
-    /// <param name="knownFlags">The flags that this kind can have.</param>
-    /// <param name="keyBytes">The claimed length of the key, not checked yet.</param>
+    /// <param name="knownFlags">The flags that are valid for this kind of command.</param>
+    /// <param name="keyBytes">The key length from the header, which the caller must validate.</param>
     /// <returns>The error, or null.</returns>
     internal static string? ReadKeyWrite(ReadOnlySpan<byte> bytes, int headerBytes, byte knownFlags, out long keyBytes, out KvCondition condition)
     {

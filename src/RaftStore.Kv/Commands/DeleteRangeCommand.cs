@@ -68,7 +68,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     internal KeyRange Range => HasEnd ? KeyRange.Between(Start.ToArray(), End.ToArray()) : KeyRange.From(Start.ToArray());
 
     /// <summary>Encodes the command.</summary>
-    /// <exception cref="ArgumentException">A bound is longer than any key can be.</exception>
+    /// <exception cref="ArgumentException">The range's start or end exceeds the maximum key length.</exception>
     public static byte[] Encode(KeyRange range, bool wantsPrevious = false) => new DeleteRangeCommand(range, wantsPrevious).ToBytes();
 
     /// <inheritdoc/>
@@ -108,8 +108,8 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         KeyRange range = Range;
         long count = state.Versions.Count(range, ChangeId.Latest);
 
-        // Skip this check inside a transaction, which was checked up front. A second check could fail midway, because the transaction's puts may have added
-        // keys.
+        // A transaction checks the sizes of its ranges before it starts, so skip the check here. Checking the size again could fail the transaction midway,
+        // because earlier puts may have added keys to the range.
         if (!entry.HasCheckedQuota && count > state.Limits.MaxRangeKeys)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);

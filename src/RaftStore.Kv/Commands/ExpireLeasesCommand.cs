@@ -7,8 +7,8 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Revokes expired leases and deletes their keys in one revision. Also evicts old idempotency results. Only the leader proposes this
 /// command.</summary>
-/// <param name="Term">The leader's term. The first command of each term expires nothing. That first command extends all leases instead, because clients could
-/// not renew them while there was no leader. This rule also stops an old leader from expiring leases after a pause.</param>
+/// <param name="Term">The leader's term. The first command of each term expires nothing. A new leader must first extend all leases, because clients could not
+/// renew them while there was no leader. The term also stops a deposed leader from expiring leases after a process pause.</param>
 /// <param name="Work">Stop after about this many leases and keys; from 1 to <see cref="MaxWork"/>.</param>
 /// <remarks>
 /// <code>
@@ -20,7 +20,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireLeasesCommand.MaxWork) : ICommand<ExpireLeasesCommand>, IKvCommand
 {
-    /// <summary>Maximum number of leases and keys that one entry processes. An entry that reaches this limit blocks other writes for a few
+    /// <summary>Maximum number of leases and keys that one entry processes. Processing this many leases and keys blocks other writes for a few
     /// milliseconds.</summary>
     public const int MaxWork = 1000;
 
@@ -83,7 +83,8 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         int done = 0;
         while (done < work && state.Leases.TryFindExpired(state.ClusterTimeMs, out KvLease? ended))
         {
-            // Do not count requeued leases as work. Counting them would make nodes diverge, because a node that has loaded a snapshot requeues fewer leases.
+            // Do not count requeued leases as work. A node that has loaded a snapshot requeues fewer leases than other nodes, so counting requeued leases would
+            // make the nodes diverge.
             if (ended is not null)
             {
                 done += 1 + ended.KeySet.Count;

@@ -4,8 +4,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Executes another command, but only if a lock is still held with this fencing token. This rejects writes from a former holder that lost the lock
-/// without noticing, for example during a pause.</summary>
+/// <summary>Executes another command, but only if a lock is still held with this fencing token. The token check rejects writes from a former holder that lost
+/// the lock without noticing, for example during a pause.</summary>
 /// <remarks>
 /// <code>
 ///  0  kind 15, format 1, flags 0, 0

@@ -7,7 +7,7 @@ namespace RaftStore.Kv.Commands;
 /// <summary>Creates a lease.</summary>
 /// <param name="Id">The lease's id; 0 to let the store choose one.</param>
 /// <param name="TtlMs">The lease's time to live in milliseconds; see <see cref="KvLease.IsTtl"/>.</param>
-/// <param name="IsSession">See <see cref="KvLease.IsSession"/>.</param>
+/// <param name="IsSession">True to open the lease as a session; see <see cref="KvLease.IsSession"/>.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 8, format 1, flags (1: a session), 0
@@ -18,7 +18,8 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSession = false) : ICommand<GrantLeaseCommand>, IKvCommand
 {
-    /// <summary>The number of lease ids set aside for each log entry. An entry's first id is its index times this number, so collisions are rare.</summary>
+    /// <summary>The number of lease ids set aside for each log entry. An entry's lease ids start at the entry's log index multiplied by this constant, so
+    /// collisions are rare.</summary>
     internal const int IdsPerEntry = 1024;
 
     private const byte SessionFlag = 1;

@@ -8,7 +8,7 @@ namespace RaftStore.Kv.Commands;
 internal interface ICommand<TSelf>
     where TSelf : struct, ICommand<TSelf>, allows ref struct
 {
-    /// <summary>The first byte of the command. Logs keep this number forever, so it is never reused for another command.</summary>
+    /// <summary>The first byte of the command. The number is stored in logs, so it must never be reused for another kind of command.</summary>
     static abstract byte Kind { get; }
 
     /// <summary>True if the command can make the store larger. Commands that can grow the store are refused while disks are full or memory is low.</summary>
@@ -20,16 +20,16 @@ internal interface ICommand<TSelf>
     /// <summary>True if the command can be an operation of a transaction.</summary>
     static virtual bool IsOperation => false;
 
-    /// <summary>A number that fixes the order in which commands nest; 0 if this command cannot wrap another. An outer command must have a higher number than
-    /// the command that it wraps.</summary>
+    /// <summary>The nesting level of a wrapper command; 0 if this command cannot wrap another. An outer command must have a higher level than the command that
+    /// it wraps.</summary>
     static virtual int Layer => 0;
 
     /// <summary>True if clients may send the command. False for commands that only the leader proposes, and for commands that occur only inside a
     /// transaction.</summary>
     static virtual bool IsRequest => true;
 
-    /// <summary>Decodes a command of known kind and format. The rest of the input must be valid and have no trailing bytes. Lengths are not checked against the
-    /// active limits here.</summary>
+    /// <summary>Decodes a command of known kind and format. Invalid fields and trailing bytes are errors. Lengths are not checked against the active limits
+    /// here.</summary>
     /// <returns>The error, or null.</returns>
     static abstract string? Read(ReadOnlySpan<byte> bytes, out TSelf command);
 
@@ -38,7 +38,7 @@ internal interface ICommand<TSelf>
 
     /// <summary>Whether a caller may send the command. The check covers all data in the result, and both branches of a transaction.</summary>
     /// <param name="permissions">The caller's permissions. This method is skipped for an unrestricted caller.</param>
-    /// <param name="state">The state to be changed. Before the command is proposed, the state is null and the checks that need it are skipped.</param>
+    /// <param name="state">The state to be changed. Pass null before the command is proposed, to skip the checks that depend on the state.</param>
     bool IsAllowed(AccountPermissions permissions, KvState? state);
 
     /// <summary>Executes the command, or refuses it before anything has changed.</summary>

@@ -52,8 +52,8 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     public static bool IsKey(string text) => IdempotencyKey.IsValid(text);
 
     /// <summary>Wraps an encoded command with an idempotency key.</summary>
-    /// <param name="acknowledged">The sequence number up to which the client has received its session's results; 0 for none. This number must be below the
-    /// sequence number in <paramref name="key"/>.</param>
+    /// <param name="acknowledged">The sequence number up to which the client has received its session's results; 0 for none. The value must be below the
+    /// write's own sequence number, which is part of <paramref name="key"/>.</param>
     public static ReadOnlyMemory<byte> Encode(string key, ReadOnlySpan<byte> command, long acknowledged = 0)
     {
         byte[] idempotent = [.. new byte[HeaderBytes], .. Encoding.ASCII.GetBytes(key), .. new byte[acknowledged > 0 ? sizeof(long) : 0], .. command];
@@ -90,12 +90,13 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         long forgottenMs = state.ClusterTimeMs - RememberedMs;
         state.Results.ForgetUpTo(forgottenMs);
 
-        // Look up the result before checking the session. If the result has expired, the lookup evicts it and updates the session's SettledUpTo.
+        // The stored result must be looked up before the session is checked. If the result has expired, the lookup evicts it and updates the session's
+        // SettledUpTo.
         IdempotencyKey key = new(state.Rules >= RulesVersion.V2 ? state.Account : 0, Key);
         IdempotencyRecord? found = state.Results.Find(key, forgottenMs);
         if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)
         {
-            // The first attempt ran before rules version 2, when all results were stored under account 0.
+            // This command is a retry of a write from before rules version 2, when all results were stored under account 0.
             found = old;
         }
 
@@ -148,8 +149,8 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         }
     }
 
-    /// <summary>True for quota and permission errors. These errors are not stored in the idempotency table, so the client can retry with the same key once the
-    /// cause is fixed.</summary>
+    /// <summary>True for quota and permission errors. Quota and permission errors are not stored in the idempotency table, so the client can retry with the
+    /// same key once the cause is fixed.</summary>
     private static bool MayPassLater(KvStatus status)
         => status is KvStatus.QuotaReached or KvStatus.PrefixQuotaReached or KvStatus.TooManyLeases or KvStatus.Forbidden or KvStatus.Unauthenticated;
 

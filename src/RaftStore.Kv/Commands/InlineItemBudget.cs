@@ -2,22 +2,23 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Limits the range items returned inline in a result. Results must stay small, because every node computes them and may forward or store them. If a
-/// range exceeds the budget, the result holds only the query (<see cref="KvResult.Deferred"/>). The node that responds to the client then runs the query on its
-/// own history.</summary>
+/// <summary>Limits how many items of a range a command's result may contain. Results must stay small, because every node computes them and may forward or store
+/// them. If a range exceeds the budget, the result holds only the query (<see cref="KvResult.Deferred"/>). The node that responds to the client then runs the
+/// query on its own history.</summary>
 /// <param name="Keys">Maximum number of live keys to scan.</param>
 /// <param name="Bytes">How many bytes the items may take in the result.</param>
 internal record struct InlineItemBudget(long Keys, long Bytes)
 {
-    /// <summary>The default budget. A read within this budget takes under a millisecond, and its items are small enough to keep in a queued response.</summary>
+    /// <summary>The default budget. A read within this budget takes under a millisecond. The items also take little memory while the response is
+    /// queued.</summary>
     internal static readonly InlineItemBudget Default = new(1000, 64 << 10);
 
     /// <summary>The budget before rules version 3. Rules versions 1 and 2 reject a range that is too large, instead of deferring the read.</summary>
     internal static readonly InlineItemBudget Unlimited = new(long.MaxValue, long.MaxValue);
 
-    /// <summary>Reads a range and charges its cost to the budget. Whether the read is deferred depends only on the replicated state.</summary>
+    /// <summary>Reads a range and charges its cost to the budget. The decision to defer a read depends only on the replicated state.</summary>
     /// <param name="asOf">The present state.</param>
-    /// <param name="last">The latest change so far. A deferred read of the current state sees the store as it was right after this change.</param>
+    /// <param name="last">The latest change so far. If a read of the current state is deferred, the read will not see any later change.</param>
     /// <returns>The result; see <see cref="ReadRangeCommand"/> for its fields.</returns>
     internal KvResult Read(VersionStore store, in RangeQuery query, ChangeId asOf, ChangeId last)
     {

@@ -7,7 +7,7 @@ namespace RaftStore.Kv.Commands;
 /// <see cref="DeleteCommand"/>.</summary>
 public static class KvCommand
 {
-    /// <summary>True if a key can have this many bytes. The cluster's settings may allow less.</summary>
+    /// <summary>True if a key can have this many bytes. The cluster's settings may impose a lower limit.</summary>
     public static bool IsKeyLength(int bytes) => bytes is > 0 and <= HardLimits.MaxKeyBytes;
 
     /// <summary>Validates a command.</summary>

@@ -54,7 +54,7 @@ public readonly record struct LeaseBinding
         Kind != LeaseBindingKind.Existing || state.MayControlLease(Number, permissions);
 
     /// <summary>Whether the key can have this lease.</summary>
-    /// <returns>The reason to refuse the put, or <see cref="KvStatus.Done"/>.</returns>
+    /// <returns><see cref="KvStatus.Done"/> if the put is allowed; otherwise the reason to refuse it.</returns>
     internal KvStatus Check(KvState state, KeyLookupResult was)
     {
         if (!IsMove(was))

@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Cancels a request's claim on a lock, unless a later request has taken over the claim.</summary>
 /// <param name="Lease">The claim's lease.</param>
-/// <param name="Ticket">The request's ticket; see <see cref="AcquireLockCommand"/>.</param>
+/// <param name="Ticket">The id of the request to cancel; see <see cref="AcquireLockCommand"/>.</param>
 /// <param name="Releases">True to end the claim even if it now holds the lock. Pass true when no client has received the fencing token.</param>
 /// <remarks>If the claim holds the lock and is not released, the result reuses <see cref="KvResult.Version"/> for the fencing token.
 /// <code>

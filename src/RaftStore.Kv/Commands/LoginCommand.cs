@@ -56,7 +56,7 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
 
     KvResult ICommand<LoginCommand>.Apply(AppliedEntry entry)
     {
-        // A full store still accepts logins, so that an operator can free space. The number of logins is limited.
+        // A full store still accepts logins, so that an operator can free space. Logins cannot use much space, because their number is limited.
         LoginTable logins = entry.State.Tables.Get<LoginTable>();
         if (NowMs > 0 || entry.State.Rules < RulesVersion.V4 || logins.Contains(Login.Hash))
         {

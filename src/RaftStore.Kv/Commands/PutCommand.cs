@@ -87,7 +87,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
     internal LeaseBinding Lease { get; }
 
-    /// <summary>True to keep the key's current value. To keep its value, the key must exist and <see cref="Value"/> must be empty.</summary>
+    /// <summary>True to keep the key's current value. If this flag is set, the key must exist and <see cref="Value"/> must be empty.</summary>
     public bool KeepsValue { get; init; }
 
     /// <inheritdoc/>

@@ -61,8 +61,8 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
         state.Quotas.Set(Limits with { UsedBytes = bytes, UsedKeys = keys, Refusals = existing?.Refusals ?? 0 });
     }
 
-    /// <remarks>Returns false, so that an administrator can set quotas while the store is full. The store cannot grow much, because the number of quotas is
-    /// limited.</remarks>
+    /// <remarks>Returns false, so that an administrator can set quotas while the store is full. This command can add only a little data, because the number of
+    /// quotas is limited.</remarks>
     static bool ICommand<SetQuotaCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     static bool ICommand<SetQuotaCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;

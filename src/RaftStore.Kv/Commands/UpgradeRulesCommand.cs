@@ -3,8 +3,8 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Raises the <see cref="RulesVersion"/> for all later entries. Propose it only once every member supports that version.</summary>
-/// <param name="Version">Above <see cref="RulesVersion.V1"/>. The command has no effect unless this is above the active version.</param>
+/// <summary>Raises the <see cref="RulesVersion"/> for all later entries. Propose this command only after every member supports the new version.</summary>
+/// <param name="Version">Above <see cref="RulesVersion.V1"/>. The command has no effect unless the requested version is above the active version.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 20, format 1, flags 0, 0

@@ -19,7 +19,8 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     private readonly List<ArenaSegment?> _segments = [];
     private readonly Stack<int> _freeNumbers = new();
 
-    // Defragmentation keeps moved records apart from new ones. Moved records tend to live long, so their segments rarely need defragmenting.
+    // Defragmentation keeps moved records apart from new ones. A record that survived one defragmentation tends to live long, so segments of moved records
+    // rarely become fragmented.
     private ArenaSegment? _headForNew;
     private ArenaSegment? _headForMoved;
     private ArenaSegment? _emptying;
@@ -67,10 +68,10 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     }
 
     /// <summary>True if the freed bytes exceed a threshold: a fraction of the live bytes, plus three segments.</summary>
-    /// <param name="divisor">Sets the threshold: for example, 4 means a quarter of the live bytes.</param>
+    /// <param name="divisor">The live bytes are divided by this number to compute the threshold.</param>
     internal bool IsFragmented(int divisor) => _emptying is not null || UsedBytes - LiveBytes > (LiveBytes / divisor) + (3L * segmentBytes);
 
-    /// <summary>The next live record of the sparsest segment. Call it only while <see cref="IsFragmented"/> is true.</summary>
+    /// <summary>The next live record of the sparsest segment. Call this method only while <see cref="IsFragmented"/> is true.</summary>
     internal long NextToMove()
     {
         if (_emptying is null)

@@ -32,7 +32,8 @@ internal sealed unsafe partial class NativeSegment : IDisposable
         _start = (byte*)start;
         Length = length;
 
-        // Disable transparent huge pages. The first write to a huge page zeroes 2 MiB, which took up to 5 ms in a VM. That delay would stall all nodes at once.
+        // Disable transparent huge pages. The first write to a huge page zeroes 2 MiB, which took up to 5 ms in a VM. Zeroing a huge page would stall all nodes
+        // at once.
         _ = OperatingSystem.IsLinux() ? Advise(_start, (nuint)length, NoHugePages) : 0;
     }
 

@@ -3,18 +3,20 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Abbreviated keys for one index node. The common prefix is stored once. The next four bytes of each key are the key's "head" (Graefe and Larson,
-/// "B-tree indexes and CPU caches", ICDE 2001). Reading a whole key costs a cache miss, so a search compares the heads first.</summary>
+/// <summary>Short forms of the keys in one B+tree node. The keys' common prefix is stored once. The four bytes after the common prefix are called the key's
+/// "head" (Graefe and Larson, "B-tree indexes and CPU caches", ICDE 2001). Reading a whole key costs a cache miss, so a search compares the four-byte heads
+/// first.</summary>
 internal struct AbbreviatedKeys()
 {
     private byte[] _prefix = [];
     private int _count;
     private AbbreviatedKeyArray _heads;
 
-    /// <summary>True if the common prefix could be extended, because all keys also share the two bytes that follow it.</summary>
+    /// <summary>True if all keys share at least two more bytes than the stored common prefix has.</summary>
     internal readonly bool IsPrefixTooShort => (_heads[0] ^ _heads[_count - 1]) <= ushort.MaxValue;
 
-    /// <summary>The entries that need a full comparison with the key. Earlier entries are smaller than the key, and later entries are larger.</summary>
+    /// <summary>Returns the range of entries whose full keys must be compared with the given key. Entries before the returned range are smaller than the key,
+    /// and entries after the range are larger.</summary>
     internal readonly (int Start, int End) Narrow(ReadOnlySpan<byte> key)
     {
         if (!key.StartsWith(_prefix))
@@ -30,7 +32,7 @@ internal struct AbbreviatedKeys()
 
     internal readonly void PrefetchPrefix() => NativeSegment.Prefetch(_prefix, 1);
 
-    /// <summary>A quick check of whether the entry at this position has the key. The check can give false positives, but no false negatives.</summary>
+    /// <summary>Quickly checks whether the key at this position may equal the given key. The check can give false positives, but no false negatives.</summary>
     internal readonly bool MayEqual(int position, ReadOnlySpan<byte> key) => key.Length >= _prefix.Length && _heads[position] == HeadOf(key);
 
     /// <summary>Clears the entries, and sets the prefix to the common prefix of <paramref name="first"/> and <paramref name="last"/>.</summary>

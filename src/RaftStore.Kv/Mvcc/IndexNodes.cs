@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Mvcc;
 /// <summary>Whether a version is live, a tombstone, or superseded.</summary>
 internal enum VersionState
 {
-    /// <summary>The newest version is a tombstone.</summary>
+    /// <summary>The version is a tombstone, and is the newest version of its key.</summary>
     Deleted,
 
     /// <summary>The newest version of an existing key.</summary>
@@ -35,7 +35,7 @@ internal abstract class IndexNode
     /// <summary>Maximum number of slots in a leaf, or of children in an inner node.</summary>
     internal const int Capacity = 128;
 
-    /// <summary>The approximate offset at which this class's fields end within the object, in bytes.</summary>
+    /// <summary>The approximate size of the start of a node object, which holds the base class's fields, in bytes.</summary>
     internal const int HeadBytes = (Capacity * sizeof(uint)) + 96;
 
     private AbbreviatedKeys _heads = new();
@@ -130,8 +130,8 @@ internal sealed class InnerNode : IndexNode
 
     internal List<IndexNode> Children { get; } = [];
 
-    /// <summary>A separator is usually the shortest prefix that separates two keys. If the boundary falls between two versions of the same key, the separator
-    /// is the whole key plus a change id.</summary>
+    /// <summary>A separator is usually the shortest prefix that separates two keys. If one key's versions span two children, the separator between those
+    /// children is the whole key plus a change id.</summary>
     internal List<(byte[] Key, ChangeId Id)> Separators { get; } = [];
 
     internal override void PrefetchParts()
@@ -178,7 +178,7 @@ internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
 
     internal IndexSlot Slot => Leaf.Slots[Position];
 
-    /// <summary>The position after this slot. After a leaf's last slot, that is the start of the next leaf, if any.</summary>
+    /// <summary>The position after this slot. The position after a leaf's last slot is the start of the next leaf, if there is one.</summary>
     internal IndexCursor Next => new IndexCursor(Leaf, Position + 1).Normalized;
 
     /// <summary>The slot before this position; null at the start of the index.</summary>

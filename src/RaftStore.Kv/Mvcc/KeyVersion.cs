@@ -44,7 +44,7 @@ internal readonly record struct VersionMetadata(long CreateRevision, long ModRev
 /// 4  varints: mod revision, ordinal, cluster time, version, mod revision - create revision (0 in a tombstone), lease
 ///    the key and the value; in a tombstone, the i64 address of the version that it deletes
 /// </code>
-/// A tombstone shares the deleted version's key, so it is small even for a long key. The tombstone and the deleted version are reclaimed together.
+/// A tombstone shares the deleted version's key, so it is small even for a long key. A tombstone's memory is freed together with the version that it deletes.
 /// </remarks>
 internal readonly struct KeyVersion
 {

@@ -15,7 +15,7 @@ public sealed class RangeCursor
     private int _taken;
 
     /// <param name="asOf">The point in history to read at, unless the query specifies a revision.</param>
-    /// <param name="onProgress">Called before each batch of keys; null for the apply thread.</param>
+    /// <param name="onProgress">A callback that runs before each batch of keys. The apply thread passes null.</param>
     internal RangeCursor(VersionStore store, RangeQuery query, ChangeId asOf, Action? onProgress = null)
     {
         (_store, Query, _onProgress) = (store, query, onProgress);

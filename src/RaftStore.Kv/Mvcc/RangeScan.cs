@@ -22,7 +22,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
 
     /// <summary>Passes the next few keys to a visitor, under the read lock.</summary>
     /// <param name="maxKeys">Maximum number of keys to examine, including keys that are skipped because they did not exist at the scanned revision.</param>
-    /// <returns>False if the visitor declined a key. The next call begins with the declined key.</returns>
+    /// <returns>False if the visitor returned false for a key. The next call passes the same key to the visitor again.</returns>
     /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
     internal bool VisitBatch(ItemVisitor visitor, int maxKeys = VersionStore.ReadBatch)
     {

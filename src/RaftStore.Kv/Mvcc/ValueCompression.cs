@@ -14,7 +14,7 @@ internal static class ValueCompression
 
     /// <summary>The compressed form of a value; empty if compression saves less than an eighth.</summary>
     /// <param name="value">The value.</param>
-    /// <param name="buffer">A buffer at least as long as the value. The result points into this buffer.</param>
+    /// <param name="buffer">A buffer at least as long as the value. The returned span is a slice of this buffer.</param>
     internal static ReadOnlySpan<byte> Compress(ReadOnlySpan<byte> value, Span<byte> buffer)
     {
         BinaryPrimitives.WriteInt32LittleEndian(buffer, value.Length);
@@ -33,8 +33,8 @@ internal static class ValueCompression
         KvInvariant.Check(LZ4Codec.Decode(compressed[sizeof(int)..], target[..length]) == length, "a compressed value in memory is damaged");
     }
 
-    /// <summary>Compares the uncompressed value with other bytes, in byte order. Decompresses only as many bytes as <paramref name="other"/> has, because one
-    /// short transaction may compare every value of the store many times.</summary>
+    /// <summary>Compares the uncompressed value with other bytes, in byte order. Decompression stops at the length of <paramref name="other"/>. Full
+    /// decompression would be too slow, because a small transaction can compare every value in the store many times.</summary>
     /// <exception cref="KvInvariantException">The compressed form is damaged.</exception>
     internal static int Compare(ReadOnlySpan<byte> compressed, ReadOnlySpan<byte> other)
     {

@@ -37,9 +37,9 @@ internal sealed class VersionIndex(Arena arena)
         }
     }
 
-    /// <summary>Finds the position at which a version with this key and <c>id</c> belongs, after any equal version. The result may be at the end of a
+    /// <summary>Finds the position of the first version that sorts after this key and <c>id</c>. The returned cursor may point just past the last slot of a
     /// leaf.</summary>
-    /// <param name="id">Pass the default value to get the position before all versions of the key.</param>
+    /// <param name="id">To find the position before the key's oldest version, omit this argument.</param>
     internal IndexCursor Seek(ReadOnlySpan<byte> key, ChangeId id = default)
     {
         IndexNode node = Root;
@@ -86,8 +86,8 @@ internal sealed class VersionIndex(Arena arena)
         return new IndexCursor(leaf, low);
     }
 
-    /// <summary>Like <see cref="Seek"/>, but faster if the target is near <paramref name="from"/>, which must not be past the target. <paramref name="from"/>
-    /// must not be at the end of a leaf, unless that leaf is the last one. The returned cursor follows the same rule.</summary>
+    /// <summary>A faster <see cref="Seek"/> for a target that is at or shortly after <paramref name="from"/>. The cursor <paramref name="from"/> must point at
+    /// a slot, or at the end of the whole index. The returned cursor also points at a slot, or at the end of the index.</summary>
     internal IndexCursor SeekFrom(IndexCursor from, ReadOnlySpan<byte> key, ChangeId id)
     {
         for (int i = 0; i < NearSlots; i++, from = from.Next)
@@ -299,7 +299,7 @@ internal sealed class VersionIndex(Arena arena)
             leaf.Next?.Previous = leaf.Previous;
             _leaves--;
 
-            // Empty the leaf, because a caller may still hold it as a search hint.
+            // Clear the removed leaf, because a caller may still pass it as the starting point of a lookup.
             leaf.Splice(0, leaf.Count);
         }
 

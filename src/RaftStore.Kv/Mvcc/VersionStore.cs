@@ -75,10 +75,11 @@ internal sealed class VersionStore : IDisposable
 
     /// <summary>Looks up a key before a write.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="likelyLeaf">A hint, which may be any current or former node of the index; see <see cref="VersionIndex.FindLeaves"/>.</param>
+    /// <param name="likelyLeaf">The leaf that probably holds the key. Any B+tree node is safe to pass, even a removed one; see
+    /// <see cref="VersionIndex.FindLeaves"/>.</param>
     internal KeyLookupResult Find(ReadOnlySpan<byte> key, IndexNode? likelyLeaf = null)
     {
-        // The hinted leaf may be wrong. Use the hint only if the key falls between two of that leaf's slots, which proves that the leaf is the right one.
+        // The caller's guess may be wrong. Use likelyLeaf only if the key falls between two of its slots, which proves that the key belongs there.
         IndexCursor after = likelyLeaf is LeafNode { Count: > 1 } leaf && Index.SeekIn(leaf, key, ChangeId.Latest) is { Position: > 0, HasSlot: true } inside
             ? inside : Index.Seek(key, ChangeId.Latest);
         return new KeyLookupResult(after, VersionBefore(after, key));
@@ -95,7 +96,8 @@ internal sealed class VersionStore : IDisposable
     /// <param name="was">The result of <c>Find</c> for the key.</param>
     /// <param name="stamp">The new version's metadata, whose change id must be after that of the key's newest version. For a tombstone, the key must exist, and
     /// key and value are ignored.</param>
-    /// <param name="isEvent">True to add the version to the event log. Pass false when loading a version that is older than the retained history.</param>
+    /// <param name="isEvent">True to add the version to the event log. Pass false for a snapshot's versions that were written at or before the dropped
+    /// revision.</param>
     internal KeyVersion Append(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp, bool isEvent = true)
     {
         KvInvariant.Check(was.Newest is not { } newest || stamp.Id.IsAfter(newest.Stamp.Id), "a key was written twice by one change");
@@ -117,8 +119,8 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>The position of the first event after the given change.</summary>
-    /// <param name="key">If several events have the same <paramref name="id"/>, the search skips those whose key is at or before this key. An empty key skips
-    /// all events with that id.</param>
+    /// <param name="key">Breaks ties between events with the same <paramref name="id"/>: the search stops at the first event with a greater key. If this
+    /// argument is empty, the search skips all events with the given id.</param>
     internal long FindEventAfter(ChangeId id, ReadOnlySpan<byte> key = default)
     {
         long low = Events.Start;
@@ -134,8 +136,8 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>Counts the keys in a range at the given point in history. This method takes the read lock itself.</summary>
-    /// <remarks>The method takes the current key count from the index, and corrects it for all later events. If there are more such events than versions in the
-    /// range, the method scans the range instead.</remarks>
+    /// <remarks>The method reads the current key count from the index, then subtracts the net effect of all later events. If the later events outnumber the
+    /// versions in the range, the method scans the range instead.</remarks>
     internal long Count(in KeyRange range, ChangeId asOf)
     {
         long count, first, position;
@@ -165,7 +167,7 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>Counts the live keys and bytes of a non-empty range, in small batches. Unlike a scan, this method compares no keys and reads no history. Call
-    /// it only on the apply thread, and do not change the store until the enumeration ends.</summary>
+    /// this method only on the apply thread, and do not change the store until the enumeration ends.</summary>
     internal IEnumerable<(long Bytes, long Keys)> MeasureLive(KeyRange range)
     {
         IndexCursor at = Index.Seek(range.Start.Span).Normalized;
@@ -182,7 +184,7 @@ internal sealed class VersionStore : IDisposable
         }
     }
 
-    /// <summary>Allows the following events to be appended in any order. <c>EndUnsorted</c> sorts those events by key.</summary>
+    /// <summary>Allows the following events to be appended in any order. <c>EndUnsorted</c> later sorts the appended events by key.</summary>
     internal void BeginUnsorted() => _unsortedFrom = Math.Min(_unsortedFrom, Events.End);
 
     /// <summary>Sorts the events since <see cref="BeginUnsorted"/>, if that was called.</summary>
@@ -234,7 +236,7 @@ internal sealed class VersionStore : IDisposable
         }
     }
 
-    /// <summary>True if there are events before a revision.</summary>
+    /// <summary>True if the event log has an event that is older than the given revision.</summary>
     internal bool HasEventsBefore(long revision) => Events.Start < Events.End && EventAt(Events.Start).ModRevision < revision;
 
     /// <summary>Removes the oldest event, and frees the version that it replaced. If the event is a tombstone, the tombstone is freed too.</summary>
@@ -258,7 +260,7 @@ internal sealed class VersionStore : IDisposable
     /// <inheritdoc cref="Arena.IsFragmented"/>
     internal bool IsFragmented(int divisor) => _arena.IsFragmented(divisor);
 
-    /// <summary>Moves one version out of a sparse segment. Call it only while <see cref="IsFragmented"/> is true.</summary>
+    /// <summary>Moves one version out of a sparse segment. Call this method only while <see cref="IsFragmented"/> is true.</summary>
     internal void MoveOneVersion()
     {
         KeyVersion version = this[_arena.NextToMove()];
@@ -305,8 +307,8 @@ internal sealed class VersionStore : IDisposable
         _arena.Free(slot.Address);
     }
 
-    /// <summary>Walks the event log backwards from <paramref name="position"/> to <paramref name="first"/>. Returns the net number of keys that the visited
-    /// events added to the range.</summary>
+    /// <summary>Walks the event log backwards from <paramref name="position"/> to <paramref name="first"/>. Returns the number of keys that the visited events
+    /// created in the range, minus the number that they deleted.</summary>
     private long CountCreated(in KeyRange range, ref long position, long first)
     {
         long created = 0;

@@ -9,7 +9,7 @@ namespace RaftStore.Kv.Reads;
 /// <returns>False to stop before this change.</returns>
 public delegate bool ChangeVisitor(in KvChangeSpan change);
 
-/// <summary>One change of a key. The change is valid only until the <see cref="ChangeVisitor"/> returns.</summary>
+/// <summary>One change of a key. This struct points into the store's memory, and is valid only until the <see cref="ChangeVisitor"/> returns.</summary>
 public readonly ref struct KvChangeSpan
 {
     private readonly VersionStore _store;
@@ -59,8 +59,8 @@ public sealed class KvReader : IDisposable
 
     internal ReaderKind Kind { get; }
 
-    /// <summary>The penalty points (strikes) that this reader has received for pinning compacted versions. <see cref="ReaderRegistry"/> expires a reader that
-    /// has too many strikes.</summary>
+    /// <summary>The penalty points (strikes) that this reader has received for pinning compacted versions. After too many penalty points,
+    /// <see cref="ReaderRegistry"/> expires the reader.</summary>
     internal int Strikes { get; set; }
 
     internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
@@ -69,7 +69,7 @@ public sealed class KvReader : IDisposable
     public void Restrict(KvView restricted) => View = View.For(restricted.Permissions);
 
     /// <summary>Finds the version of a key that was newest at a revision.</summary>
-    /// <returns>False if the key did not exist then.</returns>
+    /// <returns>False if the key did not exist at the given revision.</returns>
     public bool TryGet(ReadOnlySpan<byte> key, long revision, out KvItem item) => TryGet(key, revision, int.MaxValue, out item, out _);
 
     /// <inheritdoc cref="TryGet(ReadOnlySpan{byte}, long, out KvItem)"/>
@@ -84,8 +84,8 @@ public sealed class KvReader : IDisposable
         return found.Version > 0;
     }
 
-    /// <summary>If a key is deleted as of <paramref name="revision"/>, returns the revision of the deletion. To get the key's last value, read at the revision
-    /// before the deletion.</summary>
+    /// <summary>Returns the revision that deleted a key, if the key no longer exists at <paramref name="revision"/>. To get the key's last value, read at the
+    /// revision before the deletion.</summary>
     /// <returns>0 if the key exists at that revision, never existed, or was deleted at or before the compacted revision.</returns>
     public long DeletedRevision(ReadOnlySpan<byte> key, long revision)
     {
@@ -94,7 +94,8 @@ public sealed class KvReader : IDisposable
     }
 
     /// <summary>Begins to read a range. The cursor must not be used once this reader is disposed.</summary>
-    /// <param name="query">A <see cref="KvResult.Deferred"/> query may read a compacted revision, as long as the versions are still in memory.</param>
+    /// <param name="query">The query to run. A query from <see cref="KvResult.Deferred"/> can read even a compacted revision, if the versions are still in
+    /// memory.</param>
     public RangeCursor Read(RangeQuery query)
     {
         View.Demand(query.Range);
@@ -108,7 +109,7 @@ public sealed class KvReader : IDisposable
     }
 
     /// <summary>Executes a transaction that only reads.</summary>
-    /// <exception cref="ArgumentException">The transaction can write, or is invalid.</exception>
+    /// <exception cref="ArgumentException">The transaction is invalid or is not read-only.</exception>
     public KvResult Read(KvTransaction transaction)
     {
         string? error = TransactionPlan.Read(transaction.Encode(), out TransactionPlan plan);
@@ -142,8 +143,8 @@ public sealed class KvReader : IDisposable
         return true;
     }
 
-    /// <summary>Opens another reader of the same view, to be used only for listing changes. The new reader pins only the changes after
-    /// <paramref name="revision"/>, and none before <see cref="FirstChange"/>.</summary>
+    /// <summary>Opens another reader of the same view, to be used only for listing changes. The new reader keeps only the changes after
+    /// <paramref name="revision"/> in memory. Changes before <see cref="FirstChange"/> are never kept.</summary>
     public KvReader KeepChangesAfter(long revision) => new(View, Kind, Math.Max(FirstChange, revision + 1));
 
     /// <summary>Every key, ordered by mod revision. The keys are copied and sorted once; the values are read during enumeration.</summary>
@@ -174,10 +175,10 @@ public sealed class KvReader : IDisposable
         }
     }
 
-    /// <summary>Writes the snapshot lazily, about 64 KiB per enumeration step, so that the caller can wait for the receiver between steps. Each step returns
-    /// the bytes written so far.</summary>
-    /// <exception cref="KvInvariantException">The state in memory does not match its hash, as in <see cref="WriteSnapshot"/>. This exception is thrown before
-    /// the last step.</exception>
+    /// <summary>Writes the snapshot lazily, about 64 KiB per enumeration step, so that the caller can wait for the receiver between steps. Each step yields the
+    /// total number of bytes written so far.</summary>
+    /// <exception cref="KvInvariantException">The state in memory does not match its hash, as in <see cref="WriteSnapshot"/>. The exception is thrown before
+    /// the snapshot is complete.</exception>
     public IEnumerable<long> WriteSnapshotInSteps(IBufferWriter<byte> target) => new SnapshotWriter(Store, View.Summary, target).Steps();
 
     /// <summary>Ends the scope. Thread-safe and idempotent.</summary>

@@ -31,15 +31,15 @@ public sealed class KvView
     public bool IsCompacted => CompactedRevision > 0 || Table<CompactionView>().Count > 0;
 
     /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. The value is
-    /// <see cref="CompactedRevision"/> + 1 if the changes made at the compacted revision were discarded. Those changes are discarded if they overwrote many
-    /// megabytes, or if this node has loaded a snapshot since the compaction.</summary>
+    /// <see cref="CompactedRevision"/> + 1 if the changes made at the compacted revision were discarded. A node discards the compacted revision's changes if
+    /// they overwrote many megabytes. Loading a snapshot also discards the changes of the snapshot's compacted revision.</summary>
     public long WatchableRevision => Math.Max(CompactedRevision, FirstChange);
 
-    /// <summary>The oldest revision whose changes this view still has. A compaction drops old changes gradually, so this revision may be below
-    /// <see cref="WatchableRevision"/>.</summary>
+    /// <summary>The oldest revision whose changes this view still has. A compaction drops old changes gradually, so the oldest change still in memory may be
+    /// older than <see cref="WatchableRevision"/>.</summary>
     public long FirstChange => Summary.DroppedRevision + (HasDroppedRevision ? 0 : 1);
 
-    /// <summary>A running count of key changes. Only the difference between two views of the same store is meaningful.</summary>
+    /// <summary>A running count of key changes. The count is meaningful only when compared with the count in another view of the same store.</summary>
     public long ChangeCount { get; }
 
     /// <summary>The last applied entry.</summary>
@@ -57,7 +57,7 @@ public sealed class KvView
     /// <summary>The bytes that count towards the quota: current and old keys and values, leases, locks and remembered results.</summary>
     public long UsedBytes { get; }
 
-    /// <summary>The part of <see cref="UsedBytes"/> that compaction cannot free. Since rules version 3, compaction can free only the bytes of
+    /// <summary>The part of <see cref="UsedBytes"/> that compaction cannot free. Since rules version 3, this value is <see cref="UsedBytes"/> minus the size of
     /// history.</summary>
     public long LiveBytes { get; }
 
@@ -68,7 +68,7 @@ public sealed class KvView
     /// replicated.</summary>
     public bool IsFull { get; }
 
-    /// <summary>True if the changes of the dropped revision can still be listed.</summary>
+    /// <summary>True if readers can still list the changes made at <see cref="StateSummary.DroppedRevision"/>.</summary>
     internal bool HasDroppedRevision { get; }
 
     /// <summary>The active replicated limits.</summary>
@@ -97,8 +97,8 @@ public sealed class KvView
     /// <summary>The permissions of the view's reader.</summary>
     internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
-    /// <summary>Opens a read scope on this view. Call this method on the apply thread, or while another reader of the view is open. At any other time the
-    /// view's versions may already have been reclaimed, so prefer <see cref="Store.KvStore.OpenReader"/>.</summary>
+    /// <summary>Opens a read scope on this view. Call this method on the apply thread, or while another reader of the view is open. Without an open reader, the
+    /// apply thread may free the view's versions at any time. Most callers should use <see cref="Store.KvStore.OpenReader"/> instead.</summary>
     public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange);
 
     /// <summary>The same view with restricted permissions, which are checked before any key is looked up.</summary>
@@ -109,7 +109,7 @@ public sealed class KvView
         return limited;
     }
 
-    /// <summary>True if the view's reader may read every key of a range.</summary>
+    /// <summary>True if this view's permissions allow reading every key of a range.</summary>
     public bool MayRead(KeyRange range) => Permissions.MayRead(range);
 
     /// <summary>Checks that the view's reader may read a key. Call this before returning key data without a <see cref="KvReader"/>.</summary>

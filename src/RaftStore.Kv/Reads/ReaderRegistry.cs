@@ -16,12 +16,12 @@ public enum ReaderKind
 /// <summary>The open readers of a store. A version is not reclaimed while an open reader may read it. Thread-safe.</summary>
 internal sealed class ReaderRegistry
 {
-    /// <summary>A reader expires after this many consecutive strikes. Each periodic check gives one strike to every idle client reader that pins compacted
-    /// versions.</summary>
+    /// <summary>A reader expires once it has collected this many penalty points (strikes) in a row. At each periodic check, an idle client reader gets one
+    /// penalty point if it keeps compacted versions in memory.</summary>
     private const int MaxStrikes = 8;
 
-    /// <summary>The strikes per check while memory is low. Every client or backup reader that pins compacted versions gets these strikes, even if it is not
-    /// idle.</summary>
+    /// <summary>The number of penalty points that a reader gets per check while memory is low. While memory is low, even active client and backup readers are
+    /// penalized for keeping compacted versions in memory.</summary>
     private const int StrikesIfShort = 4;
 
     private readonly LinkedList<KvReader> _open = [];
@@ -51,7 +51,7 @@ internal sealed class ReaderRegistry
         FreeIfIdle();
     }
 
-    /// <summary>Returns the minimum of <paramref name="revision"/> and the oldest revision that an open reader needs.</summary>
+    /// <summary>Returns the oldest revision that an open reader needs, or <paramref name="revision"/> if that is older.</summary>
     internal long OldestNeeded(long revision)
     {
         lock (Gate)
@@ -66,8 +66,8 @@ internal sealed class ReaderRegistry
     }
 
     /// <inheritdoc cref="Store.KvStore.CheckReaders"/>
-    /// <param name="firstChange">The oldest revision whose changes the latest view has. A reader that needs changes before this revision counts as pinning
-    /// compacted versions.</param>
+    /// <param name="firstChange">The oldest revision whose changes the latest view has. A reader that needs older changes keeps compacted versions in memory,
+    /// and may be expired.</param>
     internal void Check(long firstChange, bool isMemoryShort)
     {
         lock (Gate)
@@ -87,8 +87,8 @@ internal sealed class ReaderRegistry
         }
     }
 
-    /// <summary>Refuses new readers, and calls <paramref name="free"/> once all internal readers are disposed. Client and backup readers fail at their next
-    /// read.</summary>
+    /// <summary>Refuses new readers, and calls <paramref name="free"/> once all internal readers are disposed. After this call, every read by a client or
+    /// backup reader fails.</summary>
     internal void Close(Action free)
     {
         lock (Gate)

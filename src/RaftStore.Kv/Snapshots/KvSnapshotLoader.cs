@@ -4,9 +4,9 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Snapshots;
 
-/// <summary>Builds a new store from the output of <see cref="Reads.KvReader.WriteSnapshot"/>, or only validates that output. A store that is in use is not
-/// affected. Not thread-safe.</summary>
-/// <remarks>The loader reads one part at a time. Each part determines the length of the next part. Lengths above the key and value limits are rejected.
+/// <summary>Builds a new store from the output of <see cref="Reads.KvReader.WriteSnapshot"/>, or only validates that output. Loading does not affect the node's
+/// current store. Not thread-safe.</summary>
+/// <remarks>The loader reads one part at a time. Each part determines the length of the next part. A snapshot with an oversized key or value is rejected.
 /// Versions arrive in index order, so they are appended without a search.</remarks>
 public sealed class KvSnapshotLoader
 {
@@ -50,8 +50,8 @@ public sealed class KvSnapshotLoader
     }
 
     /// <summary>Creates a loader that expects the first byte.</summary>
-    /// <param name="checksOnly">True to validate the snapshot without building a store. The loader then holds only the tables and one version at a time. Finish
-    /// with <see cref="Check"/>.</param>
+    /// <param name="checksOnly">True to validate the snapshot without building a store. When only validating, the loader keeps just the tables and the current
+    /// version in memory. Finish with <see cref="Check"/>.</param>
     public KvSnapshotLoader(bool checksOnly)
     {
         _target = _numbers;
@@ -235,7 +235,7 @@ public sealed class KvSnapshotLoader
     {
         _stamp = SnapshotFormat.ReadVersionHeader(_numbers, out int valueBytes);
 
-        // A version in history must come after the version that it replaced. All of a key's versions except the first must be newer than the dropped revision.
+        // A version in history must come after the version that it replaced. Only a key's oldest version may be at or below the header's DroppedRevision.
         bool follows = _stamp.ModRevision > _header!.DroppedRevision
             ? (_stamp.Version == 1) == (_previousBytes == 0) : _previous.ModRevision == 0 && !_stamp.IsTombstone;
         if (!follows || !_stamp.Id.IsAfter(_previous.Id) || _stamp.ModRevision > _header.Revision || _stamp.ClusterTimeMs > _header.ClusterTimeMs)

@@ -16,7 +16,7 @@ namespace RaftStore.Kv.Snapshots;
 ///  16  i64  revision
 ///  24  i64  compacted revision
 ///  32  i64  dropped revision: trails the compacted revision until the backlog is dropped
-///  40  i64  events that earlier entries dropped beyond their share
+///  40  i64  events that earlier entries dropped beyond their budget
 ///  48  i64  applied index
 ///  56  i64  cluster time of that entry, ms
 ///  64  i64  keys that follow, including deleted keys that are retained
@@ -51,8 +51,8 @@ namespace RaftStore.Kv.Snapshots;
 ///  44  i32  ordinal: the number of earlier changes in the same revision; 0 before rules version 3
 ///  48  the value
 /// </code>
-/// The snapshot ends with the last key. The event log is not written: it consists of the versions above the dropped revision, ordered by revision, ordinal
-/// and key.
+/// The snapshot ends with the last key. A snapshot does not contain the event log. The loader rebuilds the log by sorting the versions above the dropped
+/// revision by revision, ordinal and key.
 /// </remarks>
 internal static class SnapshotFormat
 {

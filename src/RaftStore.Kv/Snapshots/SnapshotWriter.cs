@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Snapshots;
 
 /// <summary>Writes a state as a snapshot, step by step, while the store changes. The writer buffers only one large version or a few small ones.</summary>
 /// <remarks>The written data is hashed again and compared with the state hash, to detect bit flips in memory. A corrupt state must not be sent to another node.
-/// A corrupt state must not be saved either, because the snapshot is the only copy once the log is truncated.</remarks>
+/// A corrupt state must not be saved to disk, because the snapshot is the only copy once the log is truncated.</remarks>
 internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, IBufferWriter<byte> target)
 {
     /// <summary>Bytes per step: small enough to throttle evenly and to buffer for many clients, and large enough to make the overhead negligible.</summary>
@@ -113,8 +113,8 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
         return false;
     }
 
-    /// <summary>Counts the versions of a key that belong in the snapshot. The snapshot includes the key's live version at the dropped revision, if any, and all
-    /// later versions up to the snapshot's revision.</summary>
+    /// <summary>Counts the versions of a key that belong in the snapshot. A snapshot includes the version that was live when the retained history begins, if
+    /// any. A snapshot also includes all later versions, up to its own revision.</summary>
     /// <returns>The position of the first version to write, or the position of the next key if this key has no version to write.</returns>
     private IndexCursor BeginKey(in KeyVersion oldest, IndexCursor at)
     {

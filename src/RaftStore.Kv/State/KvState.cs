@@ -6,35 +6,36 @@ namespace RaftStore.Kv.State;
 
 /// <summary>The apply thread's mutable copy of the replicated state: the versions, their history, and their totals. The commands themselves are implemented in
 /// <c>Commands</c>.</summary>
-/// <remarks>History is a list of events in revision order, one for each version after the dropped revision. Dropping revision R makes R the oldest readable
-/// revision, and removes the versions that R replaced. The tombstones written at R are removed too, because they no longer hide any older version. Each node
-/// later reclaims the memory of the removed versions (<see cref="Store.KvStore.Reclaim"/>). This class must not depend on when memory is reclaimed.
-/// <para>A compaction request only advances the compacted revision. The backlog is the revisions that are compacted but not yet dropped. The backlog is
-/// unreadable, but still counts towards the state's hash and size.</para>
-/// <para><see cref="MayDrop"/> decides which events can be dropped. Each log entry may drop only a limited number of events, called the entry's share. The
-/// share starts as the number of events that the entry created, plus <see cref="SpareTrims"/>. Each millisecond of cluster time since the previous entry adds
-/// <see cref="TrimsPerMs"/> events to the share. A large backlog thus shrinks gradually, leaving most of the apply thread's time for writes. An entry always
-/// drops whole revisions. If an entry drops more events than its share, later entries drop correspondingly fewer. Since rules version 3, an entry also drops
-/// enough history to make room for its own writes.</para>
+/// <remarks>History is a list of events in revision order, one for each version after the dropped revision. Dropping a revision removes the versions that the
+/// revision overwrote or deleted. All earlier revisions become unreadable. The tombstones of a dropped revision are removed too, because they no longer hide
+/// any older version. Each node later reclaims the memory of the removed versions (<see cref="Store.KvStore.Reclaim"/>). This class must not depend on when
+/// memory is reclaimed.
+/// <para>A compaction request only advances the compacted revision. The backlog is the revisions that are compacted but not yet dropped. Compacted revisions
+/// are unreadable, but until they are dropped they still count towards the state's hash and size.</para>
+/// <para><see cref="MayDrop"/> decides which events can be dropped. Each log entry has a budget that limits how many old events it may drop. An entry's budget
+/// is the number of events that the entry created, plus <see cref="SpareTrims"/>. The budget grows by <see cref="TrimsPerMs"/> events for each millisecond of
+/// cluster time since the previous entry. A large compaction is therefore spread over many entries, which leaves most of the apply thread's time for writes.
+/// The events of one revision are always dropped by the same log entry. If one log entry drops more events than its budget allows, the excess is deducted from
+/// later entries' budgets. Since rules version 3, a log entry also drops old history if its writes need the space.</para>
 /// </remarks>
 #pragma warning disable CA1001 // KvStore disposes of the versions, once their readers have ended.
 internal sealed class KvState
 #pragma warning restore CA1001
 {
-    /// <summary>How many more events an entry may drop than it creates. The extra events let history shrink even if cluster time does not advance. The number
-    /// is small because it applies to every entry of a batch, and a batch may have a thousand entries.</summary>
+    /// <summary>The number of old events that a log entry may drop even if it creates no events. This allowance lets history shrink even if cluster time does
+    /// not advance. The allowance is small because every log entry gets it, and a batch may have a thousand entries.</summary>
     internal const int SpareTrims = 1;
 
-    /// <summary>How many events may be dropped from history per millisecond of cluster time. Dropping an event takes 1 to 4 µs, so this rate uses up to about a
-    /// tenth of the apply thread's time.</summary>
+    /// <summary>How many events may be dropped from history per millisecond of cluster time. Dropping an event takes 1 to 4 µs, so dropping at the maximum rate
+    /// takes at most about a tenth of the apply thread's time.</summary>
     internal const int TrimsPerMs = 32;
 
-    /// <summary>The maximum elapsed time that counts towards an entry's share, in milliseconds. The cap limits an entry to about a thousand extra events, which
-    /// take a few milliseconds to drop.</summary>
+    /// <summary>The maximum number of elapsed milliseconds for which a log entry may drop extra events from history. Even after a long idle period, an entry
+    /// drops only about a thousand extra events, which takes a few milliseconds.</summary>
     internal const int TrimWindowMs = 32;
 
-    /// <summary>How many units of an entry's share it costs to drop one event, since rules version 3. An event that created a key costs only 1
-    /// unit, because dropping it frees no version.</summary>
+    /// <summary>The cost of dropping one event from history, in budget units (since rules version 3). Dropping a key's creation event is cheaper (1 unit),
+    /// because there is no previous version to free.</summary>
     private const int PartsPerTrim = 16;
 
     private VersionTotals _totals;
@@ -45,14 +46,14 @@ internal sealed class KvState
     // The total size of the versions that were overwritten or deleted at DroppedRevision.
     private long _droppedBytes;
 
-    // The current entry's number of changes, and the value of UsedBytes before the entry began.
+    // _changes counts the current entry's changes. _usedBytesBefore is the value of UsedBytes before the entry began.
     private int _changes;
     private long _usedBytesBefore;
 
     // Whether the current entry has created a revision.
     private bool _hasRevision;
 
-    // How many events the current entry may still drop; below 0 if it has already dropped too many.
+    // The current entry's remaining budget for dropping history; negative if the entry has exceeded its budget.
     private long _share;
 
     // How many bytes of the quota were free when a write was last refused for lack of space. The field is reset to null when a write that needs space is
@@ -119,11 +120,12 @@ internal sealed class KvState
     /// <summary>The revision up to which history has been dropped. It never exceeds <see cref="CompactedRevision"/>.</summary>
     internal long DroppedRevision { get; private set; }
 
-    /// <summary>True if readers still see the events of the dropped revision, so that a watch can start at that revision. The dropped revision's events are
-    /// discarded if they would pin too much memory outside the quota. This flag is not replicated.</summary>
+    /// <summary>True if a watch can still start at <see cref="DroppedRevision"/>, because that revision's events are still in memory. Events that were dropped
+    /// from history do not count towards the quota, so they are kept only if they use little memory. This flag is not replicated.</summary>
     internal bool HasDroppedRevision { get; private set; }
 
-    /// <summary>How many events earlier entries have dropped beyond their share. This excess is deducted from the next entry's share.</summary>
+    /// <summary>The amount by which earlier log entries exceeded their budget for dropping history. The next entry's budget is reduced by this
+    /// amount.</summary>
     internal long OwedTrims { get; private set; }
 
     internal long AppliedIndex { get; private set; }
@@ -142,14 +144,14 @@ internal sealed class KvState
     /// <summary>The bytes charged to the quota: keys, values, history and tables.</summary>
     internal long UsedBytes => LiveBytes + (IsV3 ? HistoryBytes : 0);
 
-    /// <summary>The part of <see cref="UsedBytes"/> that cannot be freed to make room for a put. Since rules version 3, history can be freed for a put and is
-    /// not counted here.</summary>
+    /// <summary>The part of <see cref="UsedBytes"/> that the store cannot free when a put needs space. Since rules version 3, this value excludes history,
+    /// because history is dropped when a put needs space.</summary>
     internal long LiveBytes => Tables.StoredBytes + (IsV3 ? _totals.LiveCost + Leases.ExtraBytes + Results.ExtraBytes : _totals.StoredBytes);
 
     /// <inheritdoc cref="Reads.KvView.IsFull"/>
     internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _freeBytesAtRefusal;
 
-    /// <summary>The id of the latest change. Pass this id to a lookup to read the current state.</summary>
+    /// <summary>The id of the latest change. A read as of this id sees the current state.</summary>
     internal ChangeId LastChange => _hasRevision ? new ChangeId(Revision, _changes - 1) : ChangeId.EndOf(Revision);
 
     /// <summary>Whether automatic compaction needs more time, needs more entries, or has nothing to drop.</summary>
@@ -173,8 +175,8 @@ internal sealed class KvState
 
     /// <summary>True if the quota allows a write.</summary>
     /// <param name="bytes">The bytes that the write stores.</param>
-    /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>; defaults to <c>bytes</c>. Rules versions before 3 ignore this
-    /// argument.</param>
+    /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>; defaults to <c>bytes</c>. The growth is ignored before rules version
+    /// 3.</param>
     internal bool HasCapacityFor(long bytes, long? growthBytes = null)
     {
         if (Limits.IsReadOnly || (IsV3 && growthBytes <= 0))
@@ -270,14 +272,14 @@ internal sealed class KvState
         CompactedRevision = revision;
     }
 
-    /// <summary>Drops the entry's share of history, then ends the entry.</summary>
+    /// <summary>Finishes applying the current log entry, after dropping as much old history as the entry's budget allows.</summary>
     /// <param name="maxEvents">Maximum number of events to drop in this call.</param>
-    /// <returns>True if the entry has ended; false if more history must be dropped first.</returns>
+    /// <returns>True if the entry is finished; false if more history must be dropped first.</returns>
     internal bool TryEndEntry(int maxEvents)
     {
         Versions.EndUnsorted();
 
-        // Finish dropping the current revision, even if the entry's share is used up.
+        // Never leave a revision partly dropped, even if the log entry has used up its budget.
         while (OldestEvent is { } oldest
             && (oldest.ModRevision == DroppedRevision || (_share > 0 && MayDrop(oldest)) || (IsV3 && IsHistoryTooLarge && UsedBytes > _usedBytesBefore)))
         {
@@ -299,8 +301,8 @@ internal sealed class KvState
             Steps++;
         }
 
-        // Later entries pay for the events that this entry dropped beyond its share. Cap that debt, so that one large revision does not stall compaction for
-        // long.
+        // If this entry dropped more events than its budget allows, deduct the excess from later entries' budgets. Cap the deduction, so that one large
+        // revision does not stall compaction for long.
         OwedTrims = Math.Clamp(-_share, 0, IsV3 ? 1000L * TrimsPerMs * PartsPerTrim : long.MaxValue);
         return true;
     }
@@ -364,7 +366,7 @@ internal sealed class KvState
         || (Revision - oldest.ModRevision >= Limits.MinHistoryRevisions
             && (ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs || HistoryBytes > Limits.MaxHistoryBytes));
 
-    // The event's revision has just been dropped, so remove the version that the event replaced.
+    // Removes the version that an event replaced. Called when the event is dropped from history.
     private void DropSuperseded(in KeyVersion version)
     {
         if (version.Version == 1)

@@ -15,7 +15,8 @@ internal sealed record StateSummary
     /// <summary>History has been dropped up to this revision.</summary>
     internal required long DroppedRevision { get; init; }
 
-    /// <summary>How much more history earlier entries dropped than they were allowed to. The next entry may drop that much less history.</summary>
+    /// <summary>The amount by which earlier log entries exceeded their budget for dropping history. The next entry's budget is reduced by this
+    /// amount.</summary>
     internal required long OwedTrims { get; init; }
 
     /// <summary>The last applied entry.</summary>
@@ -56,6 +57,6 @@ internal sealed record StateSummary
     /// <summary>True if the totals match this summary's key count, stored bytes and hash sum.</summary>
     internal bool Matches(in VersionTotals totals) => (EntryCount, StoredBytes, VersionSum) == (totals.Keys, totals.StoredBytes, totals.HashSum);
 
-    /// <summary>The state hash as users see it.</summary>
+    /// <summary>The state hash as a hexadecimal string.</summary>
     internal string HashText() => Hash().ToString("x32", CultureInfo.InvariantCulture);
 }

@@ -73,8 +73,8 @@ internal record struct VersionTotals
         }
     }
 
-    /// <summary>Hashes a version's replicated data. The ordinal is packed into the same word as the key length. A version with ordinal 0 therefore has the same
-    /// hash as in older builds, which had no ordinals.</summary>
+    /// <summary>Hashes a version's replicated data. The ordinal (the change's position within its revision) shares one integer with the key length. Older
+    /// builds had no ordinals, and this packing keeps their hashes valid for versions with ordinal 0.</summary>
     private static UInt128 Hash(in KvItemSpan version)
     {
         VersionMetadata stamp = version.Stamp;

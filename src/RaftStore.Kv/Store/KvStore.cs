@@ -14,7 +14,7 @@ public sealed class KvStore : IDisposable
     /// <summary>The state hash is recorded each time the applied index is a multiple of this.</summary>
     public const int RecordedHashInterval = 1000;
 
-    /// <summary>How many recorded hashes are kept. With this many, two nodes can compare hashes even if one node lags by 15,000 entries.</summary>
+    /// <summary>How many recorded hashes are kept. Two nodes can compare state hashes even if one node lags by 15,000 entries.</summary>
     public const int MaxRecordedHashes = 16;
 
     /// <summary>See <see cref="CheckReaders"/>.</summary>
@@ -83,8 +83,8 @@ public sealed class KvStore : IDisposable
     /// <summary>True if there are leases. Apply thread only.</summary>
     public bool HasLeases => _state.Leases.Count > 0;
 
-    /// <summary>The cluster time at which the leader should next propose <see cref="ExpireLeasesCommand"/>. Returns 0 if there are leases and the command has
-    /// not run in the given term yet. Returns <see cref="long.MaxValue"/> if there is nothing to do. Apply thread only.</summary>
+    /// <summary>The cluster time at which the leader should next propose <see cref="ExpireLeasesCommand"/>. Returns 0 (propose at once) if leases exist but the
+    /// leader of the given term has not extended them yet. Returns <see cref="long.MaxValue"/> if there is nothing to do. Apply thread only.</summary>
     public long ExpiryMs(long term)
     {
         if (HasLeases && _state.Leases.Term != term)
@@ -150,8 +150,8 @@ public sealed class KvStore : IDisposable
         }
     }
 
-    /// <summary>Continues with the current entry. Most entries need one call. An entry that touches many keys may need several calls, so that the apply thread
-    /// can do other work in between.</summary>
+    /// <summary>Continues to apply the current log entry. Most entries need one call. An entry that touches many keys may need several calls, so that the apply
+    /// thread can do other work in between.</summary>
     /// <param name="maxVersions">Maximum number of versions to write or drop; above 0.</param>
     /// <param name="result">The result for the proposer, once the entry is done.</param>
     /// <returns>True once the entry is done.</returns>
@@ -189,8 +189,8 @@ public sealed class KvStore : IDisposable
     }
 
     /// <summary>Opens a read scope on the latest view. Thread-safe.</summary>
-    /// <param name="continued">An earlier reader to take over from, which must still be open. The new reader can list all changes that the earlier reader can.
-    /// A reader of another store is ignored.</param>
+    /// <param name="continued">An open reader that the new reader replaces. Every change that the old reader can list is also available to the new reader. This
+    /// argument is ignored if it belongs to another store.</param>
     /// <returns>The reader, or null if the store is disposed.</returns>
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null)
     {
@@ -237,8 +237,9 @@ public sealed class KvStore : IDisposable
         return false;
     }
 
-    /// <summary>Expires readers that pin compacted versions for too long. Call this method every <see cref="ReaderCheckIntervalMs"/>. At that interval, an idle
-    /// client's reader expires after two seconds. If memory is low, any client or backup reader expires after half a second. Thread-safe.</summary>
+    /// <summary>Expires readers that pin compacted versions for too long. Call this method every <see cref="ReaderCheckIntervalMs"/>. An idle client's reader
+    /// may pin compacted versions for two seconds. If memory is low, client and backup readers may pin compacted versions for only half a second.
+    /// Thread-safe.</summary>
     public void CheckReaders(bool isMemoryShort) => _readers.Check(Current.FirstChange, isMemoryShort);
 
     /// <summary>Frees the store's memory as soon as all internal readers are disposed. No entry may be applied after this call.</summary>

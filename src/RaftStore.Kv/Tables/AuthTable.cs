@@ -99,7 +99,7 @@ public sealed class AuthView : TableView
         IsEnabled = isEnabled;
         Content = content;
 
-        // Nodes never propose an account whose number or token is already in use. Should duplicates occur anyway, lookups return the first account.
+        // Nodes never propose an account whose number or token is already in use. If two accounts do share a number or token, lookups return the first of them.
         _byNumber = new Lazy<ImmutableSortedDictionary<long, CachedAccount>>(() =>
             Accounts.DistinctBy(account => account.Number).ToImmutableSortedDictionary(account => account.Number, account => new CachedAccount(account, this)));
         _bySecret = new Lazy<ImmutableSortedDictionary<string, AuthAccount>>(() =>

@@ -11,17 +11,18 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     /// <summary>Maximum number of results.</summary>
     internal const int MaxCount = 1_000_000;
 
-    /// <summary>Maximum total bytes of the results. The last result added may exceed this limit.</summary>
+    /// <summary>Maximum total bytes of the results. The total may exceed this limit by the size of one result.</summary>
     internal const long MaxBytes = 256L << 20;
 
     /// <summary>The memory overhead of each result in addition to its record, in bytes.</summary>
     private const long ObjectBytes = 256;
 
-    /// <summary>How many expired results each idempotent command may evict. A command adds only one result, so eviction outpaces growth.</summary>
+    /// <summary>How many expired results each idempotent command may evict. Each command adds only one result, so expired results are evicted faster than new
+    /// ones arrive.</summary>
     private const int ForgottenAtOnce = 8;
 
-    /// <summary>Maximum number of results that one command evicts because the client no longer needs them. Results beyond this limit are evicted when they
-    /// expire.</summary>
+    /// <summary>Maximum number of results that one command evicts because the client no longer needs them. Any further acknowledged results stay in the table
+    /// until they expire.</summary>
     private const int SettledAtOnce = 1000;
 
     private readonly SortedDictionary<IdempotencyKey, long> _byKey = [];
@@ -38,8 +39,8 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     internal long ExtraBytes => _results.Count * ObjectBytes;
 
     /// <summary>True if the table accepts no more keys from this account. Anonymous callers (account 0) may fill the whole table.</summary>
-    /// <param name="quotaBytes">The store's quota. The records may use 1/16 of the quota, but at least 1 MiB. The objects that hold the records in memory may
-    /// use the same amount again.</param>
+    /// <param name="quotaBytes">The store's quota. The records may use 1/16 of the quota, but at least 1 MiB. The records' in-memory object overhead has a
+    /// separate limit of the same size.</param>
     internal bool IsFullFor(long account, long quotaBytes = long.MaxValue)
     {
         long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, MaxBytes);
@@ -55,7 +56,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     /// <summary>Cluster time of the oldest result; <see cref="long.MaxValue"/> if there is none.</summary>
     internal long OldestMs => _results.IsEmpty ? long.MaxValue : _results.First().Value.TimeMs;
 
-    /// <summary>The result for a key, or null. An expired result is evicted.</summary>
+    /// <summary>The result for a key, or null. If the result has expired, this method evicts it.</summary>
     /// <param name="afterMs">Results from this cluster time or earlier have expired.</param>
     internal IdempotencyRecord? Find(IdempotencyKey key, long afterMs)
     {
@@ -113,9 +114,9 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
         return true;
     }
 
-    /// <summary>Limits an account's usage to the table's remaining free space, so one account can fill at most half of the table (Choudhury and Hahne, 1998).
-    /// Every account is also guaranteed a small share, even when the table is full. These guarantees let the table grow to twice its
-    /// <paramref name="capacity"/>.</summary>
+    /// <summary>Returns one account's limit, which equals the table's remaining free space (Choudhury and Hahne, 1998). A single account can therefore fill at
+    /// most half of the table. Even when the table is full, every account may store a small minimum amount. Because of this per-account minimum, the table can
+    /// grow to twice its <paramref name="capacity"/>.</summary>
     private static long ShareOf(long capacity, long used) => Math.Max(capacity - used, capacity / AuthView.MaxRecords);
 
     private void Remove(IdempotencyRecord result)
@@ -150,7 +151,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
 }
 
 /// <summary>An idempotency key, and the account that it belongs to.</summary>
-/// <param name="Account">The account's number; 0 for anonymous callers. Under rules version 1, the number is always 0.</param>
+/// <param name="Account">The account's number; 0 for anonymous callers. Under rules version 1, all idempotency keys belong to account 0.</param>
 /// <param name="Text">The key as the client sent it; it has no spaces.</param>
 internal readonly record struct IdempotencyKey(long Account, string Text) : IComparable<IdempotencyKey>
 {

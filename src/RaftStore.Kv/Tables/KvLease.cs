@@ -10,7 +10,8 @@ namespace RaftStore.Kv.Tables;
 /// key.</param>
 public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleKey)
 {
-    /// <summary>The shortest time to live, in milliseconds. A shorter lease could expire during an election although its holder renews it in time.</summary>
+    /// <summary>The shortest time to live, in milliseconds. With a shorter TTL, a lease could expire during an election even if its holder sends renewals on
+    /// time.</summary>
     public const long MinTtlMs = 1000;
 
     /// <summary>The longest time to live, in milliseconds, as in etcd: 285 years.</summary>
@@ -34,18 +35,18 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>The encoding in snapshots and the state hash: 1 for a single-key lease, 2 for a session, otherwise 0.</summary>
     internal uint Kind => IsSingleKey ? 1U : IsSession ? 2U : 0;
 
-    /// <summary>The sequence number up to which the session's results may have been discarded. A late retry of a write at or below this number must not be
-    /// executed.</summary>
+    /// <summary>The sequence number up to which the session's results may have been discarded. A write whose sequence number is at or below this value may
+    /// already have run, so it must not be executed.</summary>
     internal long SettledUpTo { get; init; }
 
-    /// <summary>The lease's sort time in the expiry queue; see <see cref="LeaseTable"/>. This time is not replicated.</summary>
+    /// <summary>The time by which the lease is sorted in the expiry queue; see <see cref="LeaseTable"/>. This time is not replicated.</summary>
     internal long QueuedExpiryMs { get; init; }
 
     /// <summary>True if a lease can have this time to live.</summary>
     public static bool IsTtl(long ttlMs) => ttlMs is >= MinTtlMs and <= MaxTtlMs;
 
-    /// <summary>Whether a caller may renew or revoke the lease, or attach a key. The caller needs write permission for the lease's lock and all its keys. Only
-    /// the owner and root control a session.</summary>
+    /// <summary>Whether a caller may renew or revoke the lease, or attach a key. The caller needs write permission for the lease's lock and all its keys. If
+    /// the lease is a session, the caller must also be the session's owner or root.</summary>
     /// <param name="lockName">The lock that the lease holds or waits for; null for none.</param>
     public bool MayBeControlledBy(long account, AccountPermissions permissions, string? lockName)
     {

@@ -6,9 +6,9 @@ namespace RaftStore.Kv.Tables;
 /// loading.</summary>
 /// <remarks>A lease expires once its TTL has passed since its last renewal. Clients cannot renew while there is no leader, so each new leader extends all
 /// leases. The table records the time of this extension, and no lease ends during the grace period that follows (<see cref="LeaseExtension"/>).
-/// <para>An extension does not rebuild the expiry queue, so a lease may be queued with too early a time, but never too late a time. If the first lease in the
-/// queue has an outdated time, the lease is requeued. If the first lease's time is correct, that lease is the next to expire. All nodes therefore expire leases
-/// in the same order, even if their queues differ.</para></remarks>
+/// <para>Extending the leases does not update the expiry queue. A lease's time in the queue may therefore be earlier than its real expiry time, but never
+/// later. If the lease at the head of the queue has an outdated time, the lease is requeued with its real expiry time. If the lease at the head of the queue
+/// has an up-to-date time, no other lease expires earlier. All nodes therefore expire leases in the same order, even if their queues differ.</para></remarks>
 internal sealed class LeaseTable : StateTable
 {
     private readonly SortedSet<(long QueuedExpiryMs, long Id)> _order = [];
@@ -217,8 +217,7 @@ internal sealed class LeaseTable : StateTable
 }
 
 /// <summary>Records when a new leader extended all leases.</summary>
-/// <param name="KeepsTimeLeft">True if leases keep their remaining TTL (since rules version 4). False if the extension gives every lease its full TTL
-/// again.</param>
+/// <param name="KeepsTimeLeft">True if leases keep their remaining TTL (since rules version 4). False if every lease is reset to its full TTL.</param>
 internal readonly record struct LeaseExtension(long Term, long RenewedMs, bool KeepsTimeLeft = false)
 {
     /// <summary>The grace period for lease holders to reconnect, in milliseconds. A lease's grace period is never longer than its TTL.</summary>
@@ -295,8 +294,8 @@ public sealed class LeasesView : TableView
             unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, lease.Kind, (ulong)lease.SettledUpTo, (ulong)lease.Owner,
         ]);
 
-    /// <summary>Reads a record, which holds either a lease or the leader's extension. If the record does not hold a lease, the <paramref name="lease"/>
-    /// parameter is set to null.</summary>
+    /// <summary>Reads a snapshot record, which holds either a lease or a <see cref="LeaseExtension"/>. If the record does not hold a lease, the
+    /// <paramref name="lease"/> parameter is set to null.</summary>
     /// <returns>False if the record is invalid.</returns>
     internal static bool TryRead(ReadOnlySpan<byte> record, out LeaseExtension leader, out KvLease? lease)
     {

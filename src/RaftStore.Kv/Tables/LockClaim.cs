@@ -6,8 +6,8 @@ namespace RaftStore.Kv.Tables;
 /// <param name="Name">The lock's name.</param>
 /// <param name="Owner">A name that the client chooses; may be empty.</param>
 /// <param name="Lease">The claim's lease. The claim ends when this lease ends.</param>
-/// <param name="Ticket">The id of the last request for this claim. Once the request has received the fencing token, its id is stored as a negative number. If a
-/// second request also receives the token, the ticket becomes 0, so that cancelling one of them cannot release the lock.</param>
+/// <param name="Ticket">The id of the last request for this claim. The request id is negated once the request has received the fencing token. If two requests
+/// have received the same fencing token, this field is 0, so that cancelling either request cannot release the lock.</param>
 /// <param name="Token">The fencing token, which is the revision at which the claim acquired the lock; 0 while waiting. Tokens only increase.</param>
 /// <remarks>
 /// A record in a snapshot:
@@ -35,7 +35,8 @@ public sealed record LockClaim(string Name, string Owner, long Lease, long Ticke
     /// <summary>True if the text is a valid owner name.</summary>
     public static bool IsOwner(string text) => text.Length <= MaxTextBytes && Encoding.UTF8.GetByteCount(text) <= MaxTextBytes;
 
-    /// <summary>Whether a caller may acquire or release a lock. The caller needs permission to write the key that equals the lock's name.</summary>
+    /// <summary>Whether a caller may acquire or release a lock. The lock's name is treated as a key, and the caller needs write permission for that
+    /// key.</summary>
     internal static bool IsAllowed(string name, AccountPermissions permissions) => permissions.MayWrite(Encoding.UTF8.GetBytes(name));
 
     internal byte[] ToRecord()

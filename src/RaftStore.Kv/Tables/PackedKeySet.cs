@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>An immutable set of keys in byte order. To avoid an object per key, the keys are packed into pages. Each key has an i32 length prefix. A change
-/// copies one page.</summary>
+/// <summary>An immutable set of keys in byte order. To avoid an object per key, the keys are packed into pages. Each key has an i32 length prefix. Adding or
+/// removing a key copies only one page.</summary>
 internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
 {
     internal static readonly PackedKeySet Empty = new([], 0, 0);

@@ -12,8 +12,8 @@ internal readonly record struct QuotaUsageDelta(long Bytes, long Keys)
 }
 
 /// <summary>The quotas of prefixes, and their usage.</summary>
-/// <remarks>The quotas are sorted by prefix, and each links to its nearest enclosing quota. One binary search thus finds all quotas of a key. A write only
-/// changes counters, and allocates nothing. <see cref="Freeze"/> later copies the changed quotas into the view.</remarks>
+/// <remarks>The quotas are sorted by prefix, and each links to its nearest enclosing quota. One binary search is enough to find all quotas that apply to a key.
+/// Writing a key only updates the quotas' usage counters, and allocates nothing. <see cref="Freeze"/> later copies the changed quotas into the view.</remarks>
 internal sealed class QuotaTable : StateTable
 {
     private readonly List<Meter> _meters = [];
@@ -149,8 +149,8 @@ internal sealed class QuotaTable : StateTable
     }
 
     /// <summary>Finds the innermost quota of a key, given the key's insertion point in the sorted list.</summary>
-    /// <remarks>In sorted order, all strings with the same prefix are adjacent. The search therefore checks only the quota just before the insertion point, and
-    /// the quotas that enclose that quota.</remarks>
+    /// <remarks>In sorted order, all strings with the same prefix are adjacent. The only candidates are the quota that sorts just before the key, and that
+    /// quota's enclosing quotas.</remarks>
     private Meter? Enclosing(int position, ReadOnlySpan<byte> key)
     {
         Meter? meter = position > 0 ? _meters[position - 1] : null;
@@ -171,12 +171,12 @@ internal sealed class QuotaTable : StateTable
         }
     }
 
-    /// <summary>One quota with its current usage. Only the table may change a meter.</summary>
+    /// <summary>One quota with its current usage. Only <see cref="QuotaTable"/> may modify this object.</summary>
     internal sealed class Meter(PrefixQuota quota)
     {
         internal ReadOnlyMemory<byte> Prefix { get; } = quota.Prefix;
 
-        /// <summary>The nearest enclosing quota, or null.</summary>
+        /// <summary>The quota with the longest prefix that encloses this quota's prefix, or null.</summary>
         internal Meter? Outer { get; set; }
 
         /// <summary>This quota's index in the sorted list.</summary>
@@ -214,7 +214,7 @@ public sealed class QuotasView : TableView
 
     internal override long Count => Items.Count;
 
-    /// <summary>Returns a copy with all usage set to 0. The copy depends only on the configured quotas, not on the stored keys.</summary>
+    /// <summary>Returns a copy with all usage set to 0. Without usage, the view depends only on the configured quotas and not on the stored keys.</summary>
     internal QuotasView WithoutUsage()
     {
         ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota => quota with { UsedBytes = 0, UsedKeys = 0 });

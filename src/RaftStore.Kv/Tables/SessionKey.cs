@@ -8,7 +8,7 @@ namespace RaftStore.Kv.Tables;
 /// <param name="Sequence">The write's sequence number within the session.</param>
 public readonly record struct SessionKey(long Session, long Sequence)
 {
-    /// <summary>Reads a key; null if it belongs to no session.</summary>
+    /// <summary>Parses an idempotency key; returns null if the key does not belong to a session.</summary>
     public static SessionKey? Parse(string key)
     {
         int dot = key.IndexOf('.', StringComparison.Ordinal);

@@ -58,8 +58,8 @@ public sealed class SettingsView : TableView
 {
     internal const int RecordBytes = 12;
 
-    /// <summary>The highest id of the settings that are always stored. A setting with a higher id was added later, and is omitted while it has its default
-    /// value. Omitting these defaults keeps state hashes and snapshots the same as in older builds.</summary>
+    /// <summary>The highest id of the settings that are always stored. Settings with higher ids were added in later builds, and are stored only if they differ
+    /// from their defaults. Omitting the newer settings keeps state hashes and snapshots the same as in older builds.</summary>
     internal const int AlwaysStored = 8;
 
     internal SettingsView(KvLimits limits)

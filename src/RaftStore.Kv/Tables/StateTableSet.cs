@@ -28,7 +28,7 @@ internal sealed class StateTableSet
         _views = new TableViews(FreezeEach());
     }
 
-    /// <summary>The tables' size in a snapshot, in bytes. This size also counts towards the quota.</summary>
+    /// <summary>The tables' size in a snapshot, in bytes. The tables' size counts towards the quota.</summary>
     internal long StoredBytes
     {
         get
@@ -43,7 +43,7 @@ internal sealed class StateTableSet
         }
     }
 
-    /// <summary>The table of that type.</summary>
+    /// <summary>Returns the table of the given type.</summary>
     internal TTable Get<TTable>()
         where TTable : StateTable
     {

@@ -29,7 +29,7 @@ internal sealed class TableViews : IEquatable<TableViews>
     /// <summary>A hash over the hashes of all non-empty tables.</summary>
     internal UInt128 Hash { get; }
 
-    /// <summary>The table of that type.</summary>
+    /// <summary>Returns the table view of the given type.</summary>
     internal TView Get<TView>()
         where TView : TableView
     {

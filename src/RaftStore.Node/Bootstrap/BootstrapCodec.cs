@@ -11,7 +11,8 @@ public static class BootstrapCodec
     /// (<see cref="MaxInitialMembers"/>) is under half this length.</summary>
     public const int MaxLengthBytes = 32 << 10;
 
-    /// <summary>Maximum number of initial members. Every initial member becomes a voter, and more voters are not practical.</summary>
+    /// <summary>Maximum number of initial members. Every initial member becomes a voter, and a cluster with more voters than this limit is
+    /// impractical.</summary>
     public const int MaxInitialMembers = 31;
 
     /// <summary>The longest address, in characters: a DNS name (253) and a port.</summary>

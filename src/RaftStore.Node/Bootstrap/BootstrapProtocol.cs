@@ -3,31 +3,33 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Bootstraps exactly one cluster from initial members with empty disks. This class is a pure state machine: the caller sends the messages, writes the
 /// identities and supplies the time. Not thread-safe.</summary>
 /// <remarks>
-/// <para>An initial member goes through three states: <i>empty</i>, <i>forming</i> and <i>formed</i>. The last two states are recorded in the member's identity
-/// on disk, with the cluster id. The first initial member by name is the coordinator. Every initial member repeatedly sends its <see cref="BootstrapStatus"/>
-/// to every other.</para>
+/// <para>An initial member goes through three states: <i>empty</i>, <i>forming</i> and <i>formed</i>. The forming and formed states are recorded in the
+/// member's identity on disk, with the cluster id. The first initial member by name is the coordinator. Every initial member repeatedly sends its
+/// <see cref="BootstrapStatus"/> to every other.</para>
 /// <list type="number">
 /// <item>The coordinator waits until all initial members have met each other, all lists are equal and no member is formed. The coordinator then picks a random
 /// cluster id c and persists "forming c".</item>
-/// <item>An initial member that learns c from the coordinator persists "forming c". The member confirms cluster id c in its next status message.</item>
+/// <item>An initial member that receives cluster id c from the coordinator persists "forming c". The member's next status message confirms the cluster
+/// id.</item>
 /// <item>Once every initial member has confirmed c, the coordinator persists "formed".</item>
-/// <item>A member that is forming cluster c persists "formed" when it meets a formed member of c. Following a formed member is safe, because no node is formed
-/// until all members have confirmed the cluster id.</item>
+/// <item>A forming member persists "formed" when it hears from a formed member of the same cluster. Following a formed member is safe, because no node is
+/// formed until all members have confirmed the cluster id.</item>
 /// </list>
-/// <para>Only a formed node votes. <b>Why no node votes in two clusters:</b> let c and d be two formed clusters. Every initial member of cluster d has
-/// persisted "forming d". The "formed" state is final, so a member that persisted "forming d" was not already formed in cluster c. A member that is forming
-/// cluster d cannot go back to cluster c either. Only a message sent before the coordinator restarted could propose c again, and members ignore such messages
-/// (<see cref="BootstrapPeer"/>). A member that confirmed cluster d is therefore never formed in cluster c.</para>
-/// <para><b>Why the same members never form two clusters:</b> suppose that the coordinator of cluster c is also an initial member of cluster d. A coordinator
-/// is the first member to be formed, so it is formed in c. As shown above, the coordinator cannot also confirm cluster d unless it lost its disk. Suppose that
-/// the coordinator did lose its disk. If only the coordinator was formed, cluster c had a single vote, which is not a quorum. If another member of both lists
-/// was formed, its "formed" status prevents cluster d from starting. Lists that only overlap can form two clusters, if the shared members are restarted with
-/// the second list before they are formed. The shared members then vote only in the second cluster.</para>
+/// <para>Only a formed node votes. <b>Why no node votes in two clusters:</b> suppose that two clusters, c and d, are both formed. Every initial member of
+/// cluster d has persisted "forming d". A member never leaves the "formed" state, so a member formed in cluster c cannot later persist "forming d". A member
+/// that has moved on to forming cluster d cannot return to cluster c. The old cluster id could arrive only in a message from before the coordinator's restart,
+/// and members ignore those messages (<see cref="BootstrapPeer"/>). No member can therefore both confirm cluster d and be formed in cluster c.</para>
+/// <para><b>Why the same members never form two clusters:</b> suppose that the coordinator of cluster c is also an initial member of cluster d. The coordinator
+/// of cluster c is formed before any other member of c. Once formed, the coordinator cannot confirm a second cluster unless it loses its disk. Suppose that the
+/// coordinator loses its disk. If no other member was formed yet, only the coordinator could vote in cluster c, and one vote is not a quorum. If another member
+/// of both clusters was already formed in c, that member's status prevents cluster d from forming. Two different member lists that overlap can still produce
+/// two clusters. Two clusters form if the members on both lists are restarted with the second list before they are formed. The members on both lists vote only
+/// in the second cluster.</para>
 /// <para><b>Crashes:</b> a coordinator that restarts while forming keeps the same cluster id. Each member list has one coordinator, so each list gets only one
-/// cluster id unless a disk is lost. If the coordinator restarts with a different list, it picks a new id. The proofs above cover this case, because the new id
-/// names a second cluster.</para>
-/// <para><b>Lost disks:</b> a member that is not yet formed stops if a different, formed cluster already lists its name. The member may have voted in the
-/// formed cluster and then lost its disk.</para>
+/// cluster id unless a disk is lost. If the coordinator restarts with a different list, it picks a new id. A new cluster id counts as a second cluster, so the
+/// proofs above still apply.</para>
+/// <para><b>Lost disks:</b> a node that is still bootstrapping stops if it finds its own name among the members of another formed cluster. The node may have
+/// voted in the formed cluster and then lost its disk.</para>
 /// </remarks>
 public sealed class BootstrapProtocol
 {
@@ -47,7 +49,7 @@ public sealed class BootstrapProtocol
     /// <param name="initialMembers">The initial cluster, made by <see cref="InitialCluster.Create"/>.</param>
     /// <param name="identity">The identity on disk; null if the disk is empty.</param>
     /// <param name="random">Returns unpredictable random numbers.</param>
-    /// <exception cref="ArgumentException">This node is not among the initial members, or the identity is another node's.</exception>
+    /// <exception cref="ArgumentException">This node is not among the initial members, or the identity on disk belongs to another node.</exception>
     public BootstrapProtocol(string name, Configuration initialMembers, NodeIdentity? identity, Func<ulong> random)
     {
         if (initialMembers.FindByName(name) is null)
@@ -128,8 +130,8 @@ public sealed class BootstrapProtocol
     }
 
     /// <summary>Takes protocol steps until this node has to wait, is formed, or has to stop.</summary>
-    /// <param name="makeDurable">Writes an identity and returns once it is durable. No messages may be sent meanwhile. If the callback throws, the identity may
-    /// or may not be durable, and the node must stop.</param>
+    /// <param name="makeDurable">Writes an identity and returns once it is durable. The node must send no messages while the identity is being written. If the
+    /// callback throws, the identity may or may not be durable, and the node must stop.</param>
     /// <returns>The next step, which is never <see cref="BootstrapAction.WriteIdentity"/> because this method writes identities itself.</returns>
     public BootstrapStep Advance(Action<NodeIdentity> makeDurable)
     {

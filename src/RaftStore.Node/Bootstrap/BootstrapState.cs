@@ -28,7 +28,7 @@ public sealed class BootstrapState
         _discovery = discovery;
         _identity = identity;
 
-        // A formed node still responds to initial members that were offline. A forming node continues with its stored member list.
+        // A formed node still responds to initial members that were offline. A node that restarted during bootstrap continues with the member list on its disk.
         bool hasOwnList = identity is not null && (identity.State == BootstrapPhase.Formed || discovery is not null);
         _initialMembers = hasOwnList ? ListOf(identity!) : configured;
         if (identity is { State: BootstrapPhase.Forming })
@@ -141,8 +141,8 @@ public sealed class BootstrapState
         }
     }
 
-    // Omit other read replicas to keep the list short. This node must stay in the list even if it is a read replica. Clear the read replica flag, because
-    // bootstrap messages have no field for it.
+    // To keep the member list short, omit all read replicas except this node, which must stay in the list. Clear the read replica flag, because bootstrap
+    // messages have no field for it.
     private static Configuration ListOf(NodeIdentity identity) => new(identity.InitialMembers.Members
         .Where(member => !member.IsReadReplica || member.Id == identity.Node).Select(member => member with { IsReadReplica = false }));
 }
@@ -150,7 +150,7 @@ public sealed class BootstrapState
 /// <summary>What the caller of <see cref="BootstrapState.Handle"/> must do next.</summary>
 public enum BootstrapTransition
 {
-    /// <summary>Start the next round. A joining node may have new addresses to try.</summary>
+    /// <summary>Start the next round. If this node is joining a cluster, the last round may have found new addresses to try.</summary>
     None,
 
     /// <summary>Start the bootstrap protocol with <see cref="BootstrapState.InitialMembers"/>.</summary>

@@ -9,8 +9,8 @@ public sealed record BootstrapStatus
     /// <summary>The receiver's name.</summary>
     public required string To { get; init; }
 
-    /// <summary>A random number that changes each time the sender starts. Receivers use it to detect a restart, in which the sender may have lost its
-    /// disk.</summary>
+    /// <summary>A random number that changes each time the sender starts. Receivers use this number to detect that the sender has restarted, and may therefore
+    /// have lost its disk.</summary>
     public required ulong Incarnation { get; init; }
 
     /// <summary>Increases with every message of one <see cref="Incarnation"/>.</summary>
@@ -31,6 +31,7 @@ public sealed record BootstrapStatus
     /// <summary>True if the sender's cluster is formed.</summary>
     public required bool IsFormed { get; init; }
 
-    /// <summary>The initial members that the sender has verified. A verified member is alive, has the same member list, and is not formed yet.</summary>
+    /// <summary>The initial members that the sender has verified. A member is verified if it is alive, has the same member list as the sender, and is still
+    /// bootstrapping.</summary>
     public required ImmutableArray<string> Met { get; init; }
 }

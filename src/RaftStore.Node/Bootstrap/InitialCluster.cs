@@ -35,8 +35,8 @@ public static class InitialCluster
     /// <summary>Describes the first difference between two lists, for an error message.</summary>
     /// <param name="mine">The first member list.</param>
     /// <param name="theirs">The second member list.</param>
-    /// <param name="me">The display name of the first list's node.</param>
-    /// <param name="them">The display name of the second list's node.</param>
+    /// <param name="me">The name to show for the node that has the first member list.</param>
+    /// <param name="them">The name to show for the node that has the second member list.</param>
     /// <returns>Null if the lists are equal.</returns>
     public static string? DescribeDifference(Configuration mine, Configuration theirs, string me, string them)
     {

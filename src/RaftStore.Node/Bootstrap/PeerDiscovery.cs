@@ -8,12 +8,12 @@ namespace RaftStore.Node.Bootstrap;
 /// <para>In each round, a node probes the nodes listed in DNS, the nodes it has met before, and the nodes that have probed it. Each node responds with its
 /// <em>choice</em>: its proposed list of initial members. If any known node is firm, this node adopts that node's choice. If no node is firm, this node sorts
 /// the known nodes by name and chooses the first <see cref="Expect"/> nodes. A node becomes <em>firm</em> (commits to its choice) once all known nodes agree
-/// with that choice. Agreement counts only in rounds that began after the node made its choice. A node must be firm before it runs
+/// with that choice. A node counts only the responses to probe rounds that began after it made its choice. A node must commit to its choice before it runs
 /// <see cref="BootstrapProtocol"/>.</para>
-/// <para><b>Once one node has probed another, the two cannot bootstrap different lists.</b> Suppose that node A became firm in a round in which it probed node
-/// B. Node B agreed with A's list in that round, so B can only choose a different list later. The probe also made node A known to node B. To become firm on a
-/// different list, node B must therefore probe node A. Node A still reports its own list, so node B cannot become firm on a different one. ADR 10 has the full
-/// argument and its limits.</para>
+/// <para><b>Once one node has probed another, the two cannot bootstrap different lists.</b> Suppose that node A probed node B, and committed to its member list
+/// in the same round. Node B reported the same list as node A, so any different choice by B must come later. Node B also learned about node A from the probe.
+/// Before committing to a different list, node B must probe all known nodes, including node A. Node A still reports the original list, so node B never gets the
+/// agreement that it needs. ADR 10 has the full argument and its limits.</para>
 /// </remarks>
 public sealed class PeerDiscovery
 {
@@ -23,7 +23,8 @@ public sealed class PeerDiscovery
     /// <summary>A node is forgotten if DNS no longer lists it and it has been silent for this many milliseconds.</summary>
     public const long ForgottenAfterMs = 60_000;
 
-    /// <summary>A firm node restarts discovery after an initial member has disagreed or failed to respond for this many rounds.</summary>
+    /// <summary>If an initial member disagrees or is silent for this many rounds, this node withdraws its committed member list and restarts
+    /// discovery.</summary>
     private const int MaxDissentingRounds = 3;
 
     private readonly Lock _gate = new();
@@ -160,7 +161,8 @@ public sealed class PeerDiscovery
 
         if (_isFirm)
         {
-            // This node can join only after its bootstrap is aborted. Remember the members, because DNS may stop listing them meanwhile.
+            // This node must abort its own bootstrap before it can join the existing cluster. Remember the cluster's members, because DNS may stop listing them
+            // during the abort.
             foreach (PeerInfo member in formed.Where(member => member.PeerAddress.Length > 0))
             {
                 _known[member.Name] = new DiscoveredPeer(member.PeerAddress, nowMs) { Node = member };
@@ -239,7 +241,7 @@ public sealed class PeerDiscovery
         return _isPinned || _dissentingRounds < MaxDissentingRounds ? new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), _choice) : Release();
     }
 
-    /// <summary>Marks this node's choice of initial members as no longer firm. The node keeps the choice until the bootstrap is aborted.</summary>
+    /// <summary>Withdraws this node's commitment to its list of initial members. The node keeps the list until the bootstrap is aborted.</summary>
     private DiscoveryStep Release()
     {
         _isFirm = false;

@@ -6,7 +6,8 @@ namespace RaftStore.Node.Codec;
 /// The decoder checks the flag after reading all fields.</summary>
 internal ref struct FrameReader(ReadOnlyMemory<byte> message)
 {
-    /// <summary>The largest index, term, time or offset accepted. Two such numbers can be added without an overflow.</summary>
+    /// <summary>The largest index, term, time or offset accepted. The limit is about half of <see cref="long.MaxValue"/>, so adding a count or a length cannot
+    /// overflow.</summary>
     public const long MaxNumber = 1L << 62;
 
     private readonly ReadOnlyMemory<byte> _message = message;
@@ -21,7 +22,7 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> message)
     /// <summary>Bytes not read yet.</summary>
     public readonly int Remaining => _message.Length - _position;
 
-    /// <summary>The checksum of a frame's head, as stored at offset 8.</summary>
+    /// <summary>Computes the checksum stored at offset 8, which covers the frame's head (everything before the log batches).</summary>
     public static uint ChecksumOf(ReadOnlySpan<byte> head) => Crc32C.Append(Crc32C.Compute(head[12..]), head[..8]);
 
     public byte Byte()

@@ -38,6 +38,6 @@ internal static class SnapshotChunkCodec
         return fits ? new InstallSnapshot(envelope.From, envelope.To, envelope.Term, metadata, offset, data) : null;
     }
 
-    /// <summary>Fills bytes of a frame.</summary>
+    /// <summary>A callback that writes data directly into a frame's buffer.</summary>
     public delegate void SpanFiller(Span<byte> target);
 }

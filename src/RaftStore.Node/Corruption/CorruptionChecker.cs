@@ -10,12 +10,12 @@ namespace RaftStore.Node.Corruption;
 /// corrupt replicas could outvote the voters, and unresponsive replicas would delay every decision.</remarks>
 internal sealed class CorruptionChecker(LoopContext context, Applier applier) : LoopComponent
 {
-    /// <summary>How often each member reports its hash, even if the hash has not changed. Periodic reports handle lost messages, new connections and idle
-    /// clusters. The reports cost a few dozen bytes per second per member.</summary>
+    /// <summary>How often each member reports its hash, even if the hash has not changed. Periodic reports ensure that hashes are compared even after a lost
+    /// message or a reconnect, and while the cluster is idle. The reports cost a few dozen bytes per second per member.</summary>
     private const int ReportMs = 1000;
 
-    /// <summary>The maximum number of applied indexes for which reported hashes are kept. This is twice what one node records, to leave room for reports from
-    /// members that are ahead.</summary>
+    /// <summary>The maximum number of applied indexes for which reported hashes are kept. The limit is twice the number of hashes that a node keeps, to leave
+    /// room for reports from members that are ahead.</summary>
     private const int MaxIndexes = 2 * KvStore.MaxRecordedHashes;
 
     private readonly SortedDictionary<long, HashVotes> _votes = [];

@@ -15,7 +15,8 @@ internal sealed class HashVotes
     public bool IsDisputed => Own is { } own && _hashes.Values.Any(hash => hash != own);
 
     /// <summary>Decides whether this node's state is corrupt. The hash that a majority of the members report counts as correct. After the timeout, a majority
-    /// of the responses is enough if at least three members responded. Without a majority, all members that disagree are quarantined.</summary>
+    /// of the responses is enough if at least three members responded. If no hash has a majority by the timeout, every member that sees a different hash
+    /// quarantines itself.</summary>
     /// <param name="isOver">True if the timeout for responses has passed.</param>
     /// <param name="verdict">Why this node's state is corrupt; null if it is not.</param>
     /// <returns>False if too few hashes have arrived to decide.</returns>

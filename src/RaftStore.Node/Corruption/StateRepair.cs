@@ -4,12 +4,12 @@ using RaftStore.Node.Snapshots;
 
 namespace RaftStore.Node.Corruption;
 
-/// <summary>Persists the quarantine mark, and replaces a quarantined node's state with the leader's. Event loop only.</summary>
-/// <remarks> Once a repair begins, nothing is applied after the current batch. The leader sends a snapshot that includes at least every entry that this node
-/// has applied. The snapshot replaces the state, and applying resumes. The log, term and vote are never touched, so this node keeps acknowledging and voting.
-/// The snapshot request does not use <see cref="PeerRpc"/>, because the response has many chunks. The request is repeated if the leader changes or no chunk
-/// arrives for a while. The quarantine mark is removed last, once the leader's snapshot is durable and loaded. A crash at any point leaves either the mark or a
-/// repaired state.
+/// <summary>Records on disk that this node is quarantined (the quarantine mark), and replaces the node's state with the leader's. Event loop only.</summary>
+/// <remarks> When a repair begins, the node finishes the current batch and then stops applying entries. The leader sends a snapshot that includes at least
+/// every entry that this node has applied. The snapshot replaces the state, and applying resumes. The log, term and vote are never touched, so this node keeps
+/// acknowledging and voting. The snapshot request does not use <see cref="PeerRpc"/>, because the response has many chunks. The request is repeated if the
+/// leader changes or no chunk arrives for a while. The quarantine mark is removed last, once the leader's snapshot is durable and loaded. After a crash at any
+/// point, the node is either still quarantined or fully repaired.
 /// </remarks>
 internal sealed class StateRepair : LoopComponent
 {
@@ -168,14 +168,14 @@ internal sealed class StateRepair : LoopComponent
         }
     }
 
-    /// <summary>True if a chunk belongs to the repair. Such a chunk must not reach the Raft core, which already has the snapshot's entries.</summary>
+    /// <summary>True if a chunk belongs to the repair. A repair's chunks must not reach the Raft core, which already has the snapshot's entries.</summary>
     private bool IsForRepair(InstallSnapshot chunk)
     {
         RaftNode core = _context.Core;
         long index = chunk.Snapshot.LastIncluded.Index;
         if (_status.Stage == RepairStage.Loading && _status.Index == index)
         {
-            // A repeated chunk of a snapshot that is already being installed.
+            // The chunk is a duplicate: its snapshot is already being installed.
             return true;
         }
 
@@ -246,7 +246,7 @@ internal sealed class StateRepair : LoopComponent
         _markNotBeforeMs = _context.NowMs + MarkRetryMs;
     }
 
-    /// <summary>Handles the removal of the mark, which ends the quarantine.</summary>
+    /// <summary>Ends the quarantine once the quarantine mark has been removed from disk.</summary>
     private void Handle(QuarantineUnmarkedEvent _)
     {
         _isMarked = false;

@@ -12,7 +12,8 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
     /// <summary>How often the base latency is re-estimated. Periods are aligned to the wall clock, so all nodes start them at about the same time.</summary>
     private const long PeriodUs = 1_000_000;
 
-    /// <summary>The base latency is not re-estimated if the node spent more than this fraction of the period applying entries.</summary>
+    /// <summary>The node counts as busy if it spends more than this fraction of its time applying entries. A busy node does not re-estimate the base (unloaded)
+    /// latency.</summary>
     private const double BusyShare = 0.1;
 
     private const long NotDraining = long.MaxValue;
@@ -35,10 +36,10 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
 
     /// <summary>Records a request's latency, and adjusts the limit.</summary>
     /// <param name="cost">The request's seats.</param>
-    /// <param name="grantedUs">When the request got its seats, in microseconds since 1970.</param>
+    /// <param name="grantedUs">When the request was allowed to start, in microseconds since 1970.</param>
     /// <param name="nowUs">When the request ended, on the same clock.</param>
-    /// <param name="isBinding">True if requests are waiting for seats. The limit grows only while requests are waiting.</param>
-    /// <returns>True if the request was delayed by more than the target.</returns>
+    /// <param name="isBinding">True if the concurrency limit is making requests wait. The limit grows only while requests are waiting.</param>
+    /// <returns>True if the request's queuing delay exceeded the target delay.</returns>
     internal bool Record(long cost, long grantedUs, long nowUs, bool isBinding)
     {
         if (nowUs / PeriodUs > _periodStartUs / PeriodUs)
@@ -50,16 +51,16 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
         (_baseUs, _periodMinUs) = (Math.Min(_baseUs, latencyUs), Math.Min(_periodMinUs, latencyUs));
         if (grantedUs >= _drainsSinceUs)
         {
-            // The drain is over. Wait one more round trip before raising the limit: latency is low only because the queues are still empty.
+            // The drain is over. Latency is misleadingly low until the queues refill, so wait one more round trip before raising the limit.
             (_drainsSinceUs, _refilledUs) = (NotDraining, nowUs + latencyUs);
         }
 
-        // Even without a backlog, a request may wait for the previous log sync or ReadIndex round before its own begins.
+        // Allow twice the base latency: even under light load, a request may first have to wait for a log sync or ReadIndex round that is already running.
         double growth = (((2.0 * _baseUs) + _targetUs) / latencyUs) - 1;
         if (growth < 0 || (isBinding && _drainsSinceUs == NotDraining && grantedUs >= _refilledUs))
         {
-            // Each request changes the limit by at most its own cost. The requests of one round trip together cost about as much as the limit, so the limit at
-            // most doubles or halves per round trip.
+            // A completed request changes the limit by at most the request's cost. The total cost of the requests in one round trip is roughly equal to the
+            // limit. In one round trip, the limit can therefore at most double or halve.
             _seats = Math.Clamp(_seats + (cost * Math.Clamp(growth, -0.5, 1)), minSeats, maxSeats);
             _wasHigh |= _seats > 2 * minSeats;
         }
@@ -78,8 +79,9 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
         }
         else if (_wasHigh && _periodMinUs > (1.5 * _baseUs) + (_targetUs / 2))
         {
-            // The queues never emptied in this period. Drain the queues for one round trip, as BBR congestion control does in ProbeRTT. Without the drain,
-            // another node would mistake the queuing delay for base latency, and lengthen the queues further.
+            // Latency stayed high for the whole measurement period, so the queues never emptied. Drain the queues for one round trip, as BBR congestion control
+            // does in ProbeRTT. If the queues were never drained, another node would mistake the queuing delay for unloaded latency and admit even more
+            // requests.
             _drainsSinceUs = nowUs;
         }
 

@@ -8,8 +8,8 @@ namespace RaftStore.Node.Fairness;
 /// multiplied by the number of queues that its client occupies, so more connections do not give a client a larger share.</remarks>
 internal sealed class FairQueue
 {
-    /// <summary>Bits in a queue number. With 500 busy connections, the chance that they occupy all queues of another connection is 0.2 %. With one busy
-    /// connection, the chance is below 1e-13.</summary>
+    /// <summary>Bits in a queue number. If 500 other connections are busy, a connection has a 0.2 % chance of sharing all its queues with them. The chance of
+    /// sharing all queues with one particular connection is below 1e-13.</summary>
     private const int QueueBits = 13;
 
     private const int HandSize = 4;
@@ -79,13 +79,13 @@ internal sealed class FairQueue
         return node.Value;
     }
 
-    /// <summary>Finds the queue that would take longest to drain, or null. Skips queues whose last request cannot be rejected.</summary>
+    /// <summary>Finds the queue that would take longest to drain, or null. A queue is skipped if its newest request is exempt from rejection.</summary>
     /// <param name="needsBytes">True to consider only requests that hold memory.</param>
     public FlowQueue? MostExpensiveQueue(bool needsBytes) => ActiveQueues
         .Where(queue => queue.Requests.Last!.Value is { MaxWaitMs: not null } last && (last.Bytes > 0 || !needsBytes))
         .MaxBy(queue => queue.Cost * _clients[queue.Owner!].Queues);
 
-    /// <summary>Clears the queues' accumulated costs, and frees their memory. Call this method only if no request is waiting.</summary>
+    /// <summary>Resets the cost charged to each queue, and frees the queues' memory. Call this method only if no request is waiting.</summary>
     public void Reset()
     {
         _queues.Clear();
@@ -127,7 +127,7 @@ internal sealed class FairQueue
         ChangeClient(request.Flow.Client, waiting: sign, queues: 0);
     }
 
-    /// <summary>Schedules a queue's first request. The request's client becomes the queue's owner.</summary>
+    /// <summary>Schedules a queue's first request. The queue then counts as occupied by the client that sent the request.</summary>
     private void Activate(FlowQueue queue)
     {
         queue.Owner = queue.First.Flow.Client;
@@ -171,7 +171,8 @@ internal sealed class FairQueue
         /// <summary>The client that sent the queue's most recently scheduled request.</summary>
         public string? Owner { get; set; }
 
-        /// <summary>The multiplier for request costs: the number of queues that this queue's client occupied when this queue was last scheduled.</summary>
+        /// <summary>The factor by which this queue's request costs are multiplied. The factor is the number of queues that the client occupied when this queue
+        /// was last scheduled.</summary>
         public int Weight { get; set; }
 
         /// <summary>The virtual start time of the first request.</summary>

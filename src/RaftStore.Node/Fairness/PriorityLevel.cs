@@ -9,13 +9,15 @@ namespace RaftStore.Node.Fairness;
 /// <param name="Waited">The total time that requests have spent in the queue.</param>
 public readonly record struct PriorityLevelStats(long Seats, long UsedSeats, int Waiting, long Queued, long Rejected, TimeSpan Waited);
 
-/// <summary>Limits the concurrency of one kind of work. Running requests hold seats, and the others wait in a <see cref="FairQueue"/>. A request starts if at
-/// least one seat is free, even if it needs several. While nothing waits, taking and releasing seats needs no lock and no allocation. Thread-safe.</summary>
-/// <remarks>Seats are released once per group commit, so even the first request in the queue would wait for most of a commit. To avoid this wait, a cheap
-/// request that sorts first in the queue starts at once, using a small reserve of extra seats. FQ-CoDel (RFC 8290) favors sparse flows too.</remarks>
+/// <summary>Limits the concurrency of one kind of work. The limit is counted in seats (concurrency slots), and each running request holds one or more seats.
+/// Requests over the limit wait in a <see cref="FairQueue"/>. A request starts if at least one seat is free, even if it needs several. While the queue is
+/// empty, starting and finishing a request needs no lock and no allocation. Thread-safe.</summary>
+/// <remarks>Running writes finish together in a group commit, so even the first queued request would wait for most of a commit. To avoid waiting for a commit,
+/// a cheap request at the head of the queue may exceed the concurrency limit by a small reserve. The FQ-CoDel packet scheduler (RFC 8290) gives a similar
+/// priority to senders with little traffic.</remarks>
 public sealed class PriorityLevel : IDisposable
 {
-    /// <summary>The size of the reserve is the seat limit divided by this number.</summary>
+    /// <summary>The extra capacity reserved for cheap requests is the concurrency limit divided by this number.</summary>
     private const int ReserveDivisor = 8;
 
     /// <summary>How often waiting requests are checked for timeouts.</summary>
@@ -55,8 +57,8 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>The maximum memory of the waiting requests, in bytes.</summary>
     public long MaxWaitingBytes { get; init; } = long.MaxValue;
 
-    /// <summary>A less urgent level that competes for the CPU. When this level's latency is high, the background level is throttled if it has waiting
-    /// requests.</summary>
+    /// <summary>A less urgent level that competes for the CPU. The background level is throttled when it has waiting requests and this level's latency is
+    /// high.</summary>
     public PriorityLevel? Background { get; init; }
 
     /// <summary>True if a new request need not wait.</summary>
@@ -84,7 +86,8 @@ public sealed class PriorityLevel : IDisposable
     private long Limit => _pacer.IsPacing ? (_limit.Seats + 1) / 2 : _limit.Seats;
 
     /// <summary>Takes seats without waiting. If no seat is free, await a <see cref="QueuedRequest"/>.</summary>
-    /// <remarks>Threads that race for the last seat may all get it. Exceeding the seat limit slightly is harmless, because the limit is approximate.</remarks>
+    /// <remarks>Concurrent calls may all succeed and together exceed the concurrency limit. A small excess is harmless, because the concurrency limit is
+    /// approximate.</remarks>
     public bool TryTake(long cost, out ConcurrencyPermit seats)
     {
         bool isFree = HasFreeSeat;
@@ -122,8 +125,8 @@ public sealed class PriorityLevel : IDisposable
                 FairQueue.FlowQueue? queue = _fairQueue.MostExpensiveQueue(needsBytes: _fairQueue.Count <= MaxWaiting);
                 if (queue is null)
                 {
-                    // The remaining requests continue partly sent responses, so they cannot be rejected. The limits on streams and connections bound the number
-                    // of such requests.
+                    // No waiting request can be rejected, because part of each response has already been sent. The queue still cannot grow without bound,
+                    // because the number of streams and connections is limited.
                     break;
                 }
 
@@ -160,7 +163,8 @@ public sealed class PriorityLevel : IDisposable
         }
     }
 
-    /// <summary>Releases the seats at the end of a time slice. If the level is throttled, the seats are released only after a pause.</summary>
+    /// <summary>Releases a long read's permit at the end of its time slice. While this priority level is throttled, the permit is released only after a
+    /// pause.</summary>
     internal void EndTimeSlice(ConcurrencyPermit seats, long ranUs, long extraCost)
     {
         TimeSpan pause;

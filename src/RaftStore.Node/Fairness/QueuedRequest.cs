@@ -20,16 +20,16 @@ public enum QueueRejection
     TimedOut,
 }
 
-/// <summary>A request that must wait for seats. Await it only once, because awaiting queues the request. The caller resumes on the thread pool. The result is
-/// true if the request has its <see cref="ConcurrencyPermit"/>, and false if it was rejected.</summary>
-/// <param name="level">The level whose seats the request needs.</param>
+/// <summary>A request that must wait because the concurrency limit is reached. Await this object only once, because awaiting queues the request. The caller
+/// resumes on the thread pool. The result is true if the request has its <see cref="ConcurrencyPermit"/>, and false if it was rejected.</summary>
+/// <param name="level">The priority level that the request waits in.</param>
 /// <param name="flow">The sender.</param>
 /// <param name="cost">The number of seats; at least 1.</param>
 public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long cost) : ICriticalNotifyCompletion, IThreadPoolWorkItem
 {
     private Action? _continuation;
 
-    /// <summary>The level whose seats the request needs.</summary>
+    /// <summary>The priority level that the request waits in.</summary>
     public PriorityLevel Level => level;
 
     /// <summary>The sender.</summary>
@@ -44,11 +44,11 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
     /// <summary>How long the request may wait, in milliseconds. A request without a maximum wait is never rejected.</summary>
     public long? MaxWaitMs { get; init; }
 
-    /// <summary>The run time that counts as one unit of extra cost. If this property is set, the seats are released automatically at the caller's next await,
-    /// which ends the time slice.</summary>
+    /// <summary>The request is charged one extra unit of cost each time it runs for this long. If this property is set, the request's permit is released
+    /// automatically at the caller's next await.</summary>
     public TimeSpan? TimePerCost { get; init; }
 
-    /// <summary>The granted seats. The caller must release the seats, unless <see cref="TimePerCost"/> is set.</summary>
+    /// <summary>The permit that allows the request to run. The caller must release the permit, unless <see cref="TimePerCost"/> is set.</summary>
     public ConcurrencyPermit Seats { get; internal set; }
 
     /// <summary>Why the request was rejected.</summary>
@@ -57,7 +57,7 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
     /// <summary>After a rejection: how long the oldest request in the same queue had waited, in milliseconds.</summary>
     public long BacklogMs { get; internal set; }
 
-    /// <summary>Used by <c>await</c>. The value is false at first, so that <c>await</c> always queues the request.</summary>
+    /// <summary>Used by <c>await</c>. This property is false until the request is queued, so <c>await</c> never completes synchronously.</summary>
     public bool IsCompleted => _continuation is not null;
 
     internal long ArrivedUs { get; set; }
@@ -109,11 +109,11 @@ public readonly struct ConcurrencyPermit
 
     internal FairQueue.FlowQueue? Queue { get; }
 
-    /// <summary>True if the seats are from the level's reserve.</summary>
+    /// <summary>True if the permit uses the extra capacity that is reserved for cheap requests.</summary>
     internal bool IsReserve { get; init; }
 
     /// <summary>Gives the seats back. Call this exactly once.</summary>
     /// <param name="isSample">True if the request's latency reflects the cluster's load, and should be used to adapt the limit.</param>
-    /// <param name="extraCost">Additional cost found while the request ran. Later requests in the same queue are delayed accordingly.</param>
+    /// <param name="extraCost">The request's cost beyond its initial estimate. The extra cost delays later requests in the same queue.</param>
     public void Release(bool isSample, long extraCost = 0) => _level?.Release(this, isSample, extraCost);
 }

@@ -1,11 +1,12 @@
 namespace RaftStore.Node.Fairness;
 
 /// <summary>Throttles long reads while they slow down urgent work, by pausing after each time slice. Not thread-safe.</summary>
-/// <remarks>A put passes through about ten threads on three nodes. If scans keep all processors busy, each of those threads must wait for a time slice, even if
-/// the queues are short. The only remedy is to leave processors idle, as CockroachDB's elastic CPU limiter does for backups.</remarks>
+/// <remarks>About ten threads on three nodes take part in each put. If scans keep all processors busy, a put waits for a processor on every thread, even if the
+/// request queues are short. The only way to keep puts fast is to leave some processors idle, as CockroachDB's elastic CPU limiter does for backups.</remarks>
 internal sealed class ScanPacer
 {
-    /// <summary>The maximum ratio of pause to run time. At this ratio, throttled reads still run for at least a fifth of the time.</summary>
+    /// <summary>The maximum length of a pause, as a multiple of the preceding run time. Even under maximum throttling, long reads run for at least a fifth of
+    /// the time.</summary>
     private const double MaxFactor = 4;
 
     /// <summary>The half-life of the pause length, while no further slow request is reported.</summary>
@@ -24,8 +25,8 @@ internal sealed class ScanPacer
     private long _raisedUs;
     private long _owedUs;
 
-    /// <summary>True while throttling. A slow request starts the throttling. Throttling ends at the first time slice after the pauses have decayed. Any thread
-    /// may read this property.</summary>
+    /// <summary>True while throttling. Throttling starts when an urgent request is slow. Throttling ends when a time slice finishes and the pause factor has
+    /// decayed below <see cref="MinFactor"/>. Any thread may read this property.</summary>
     public bool IsPacing => _factor > 0;
 
     /// <summary>Lengthens the pauses, because a request was slow.</summary>

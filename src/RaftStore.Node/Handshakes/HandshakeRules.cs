@@ -180,7 +180,8 @@ public static class HandshakeRules
             return Refuse(self, HandshakeRefusal.Sender, $"cluster {self.Cluster} has no other member {request.SenderName} with the id {request.SenderId}");
         }
 
-        // A node accepts only a few unknown senders. Refuse an unknown read replica, to keep room for a sender that may be the leader.
+        // A node accepts only a few connections from senders that are not in its member list. Refuse an unlisted read replica, to keep room for an unlisted
+        // leader.
         if (sender is null && request.IsReadReplica)
         {
             return Refuse(self, HandshakeRefusal.Forming, $"{self.Name} has not applied the entry that adds {request.SenderName} yet");
@@ -213,7 +214,7 @@ public static class HandshakeRules
     };
 }
 
-/// <summary>The remote end of a connection is not the expected node, or violates the protocol. This exception only closes the connection.</summary>
+/// <summary>The remote end of a connection is not the expected node, or violates the protocol. The connection is closed, but the node keeps running.</summary>
 /// <param name="refusal">The peer's reason for refusing the handshake, if it refused.</param>
 public sealed class HandshakeException(string message, HandshakeRefusal refusal = HandshakeRefusal.None) : Exception(message)
 {

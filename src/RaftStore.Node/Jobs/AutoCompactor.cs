@@ -7,11 +7,11 @@ namespace RaftStore.Node.Jobs;
 /// are no writes, the leader appends empty entries until all history has expired. Event loop only.</summary>
 internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
-    /// <summary>The interval between entries that only drop history. The amount of history that an entry drops is proportional to the time since the previous
-    /// entry, but at most 32 ms count. An interval above 32 ms would slow down compaction.</summary>
+    /// <summary>The interval between entries that only drop history. An entry drops history in proportion to the time since the previous entry, capped at 32
+    /// ms. Appending entries less often than every 32 ms would slow down compaction.</summary>
     private const int DropIntervalMs = 32;
 
-    /// <summary>The minimum interval between entries that only advance the time. History may be kept a second longer than necessary.</summary>
+    /// <summary>The minimum interval between entries that only advance the time. Expired history may be compacted up to a second late.</summary>
     private const int TimeIntervalMs = 1000;
 
     private long _seenIndex = -1;

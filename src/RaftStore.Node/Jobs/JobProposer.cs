@@ -10,8 +10,8 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
     private readonly ReadOnlyMemory<byte>[] _command = new ReadOnlyMemory<byte>[1];
     private EntryId _last;
 
-    /// <summary>True if the job may act on the current state. This node must be the leader, and must have applied all entries of earlier terms and the job's
-    /// last command.</summary>
+    /// <summary>True if the job may act on the current state. A job may act only on the leader, and only after its previous command and all entries of earlier
+    /// terms are applied.</summary>
     public bool IsFree => context.IsLeader && applier.Store is not null && applier.Last.Term == context.Core.Term
         && (_last.Term != context.Core.Term || _last.Index <= applier.Last.Index);
 
@@ -31,7 +31,8 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
     }
 
     /// <summary>Proposes an entry without a command, which only advances the cluster time and drops history.</summary>
-    /// <param name="freesSpace">True if the entry shrinks the store. An entry that frees space may use part of the log's reserve.</param>
+    /// <param name="freesSpace">True if applying the entry frees space in the store. An entry that frees space may use part of the log space that is reserved
+    /// for a full disk.</param>
     public bool TryProposeEmpty(bool freesSpace) => IsFree && TryPropose(default, freesSpace);
 
     private bool TryPropose(ReadOnlyMemory<byte> command, bool freesSpace)

@@ -15,7 +15,8 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     /// leases expire at once.</summary>
     private const int MinWork = 16;
 
-    /// <summary>An entry may expire one extra lease or key each time expiry falls this many milliseconds further behind.</summary>
+    /// <summary>If expiry is overdue, an entry may expire more leases and keys: one more for every <see cref="OverdueMsPerWork"/> milliseconds of
+    /// delay.</summary>
     private const int OverdueMsPerWork = 8;
 
     private long _seenIndex = -1;

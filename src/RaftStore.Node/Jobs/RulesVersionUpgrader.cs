@@ -6,11 +6,11 @@ namespace RaftStore.Node.Jobs;
 /// <summary>Asks the members which <see cref="RulesVersion"/> they support. On the leader of a new cluster, this job also raises the rules version to
 /// <see cref="NodeOptions.BootstrapRulesVersion"/>. Only an operator raises the version further, because doing so prevents a downgrade. Event loop
 /// only.</summary>
-/// <remarks>All members, learners included, must respond in the same round. Responses from earlier rounds do not count, because a member may have been
-/// downgraded since. A read replica that does not respond is ignored.</remarks>
+/// <remarks>The rules version is raised only if all members, including learners, respond to the same poll. Responses to earlier polls do not count, because a
+/// member may have been downgraded since. A read replica that does not respond is ignored.</remarks>
 internal sealed class RulesVersionUpgrader(LoopContext context, PeerRpc rpc, JobProposer proposer) : LoopComponent
 {
-    /// <summary>The interval between polls of the members. A new cluster starts at rules version 1, and a short interval gets it upgraded quickly.</summary>
+    /// <summary>The interval between polls of the members. The interval is short, so that a new cluster is quickly upgraded from rules version 1.</summary>
     private const int IntervalMs = 100;
 
     private readonly RulesVersion _target = (RulesVersion)Math.Min((int)context.Options.BootstrapRulesVersion, (int)context.Options.MaxRulesVersion);

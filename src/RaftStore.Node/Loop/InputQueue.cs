@@ -4,8 +4,8 @@ using RaftStore.Node.Waiters;
 namespace RaftStore.Node.Loop;
 
 /// <summary>The event loop's input queue. Any thread may add inputs. The loop takes all queued inputs at once, by swapping two arrays under a short lock. The
-/// queue limits the number of requests, their total size, and the total size of frames. Completions need no limit, because the work that causes them is already
-/// limited.</summary>
+/// queue limits the number of requests, their total size, and the total size of frames. Notifications of completed work need no limit, because the amount of
+/// pending work is already limited.</summary>
 internal sealed class InputQueue(NodeOptions options)
 {
     /// <summary>Maximum bytes of waiting frames: eight peers with a full window of 8 MiB each. Further frames are dropped, and the protocol treats them as
@@ -157,7 +157,7 @@ internal sealed class InputQueue(NodeOptions options)
         return _taken.AsSpan(0, _takenCount);
     }
 
-    /// <summary>Records that callers have stopped waiting and that their commands have been released.</summary>
+    /// <summary>Frees queue capacity for the given number of requests and command bytes.</summary>
     public void Release(int waiters, long heldBytes)
     {
         lock (_gate)
@@ -168,8 +168,8 @@ internal sealed class InputQueue(NodeOptions options)
     }
 
     /// <summary>Waits until there is input, the queue is stopped, or the time is up. Event loop only.</summary>
-    /// <param name="forReads">True to wake up for new reads too. Pass false while a ReadIndex is pending, because new reads cannot proceed until it
-    /// completes.</param>
+    /// <param name="forReads">True to wake up for new reads too. Pass false while a ReadIndex request is pending, because new reads must wait for that request
+    /// anyway.</param>
     /// <returns>True if there is input.</returns>
     public bool Wait(int timeoutMs, bool forReads = true)
     {

@@ -2,7 +2,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Writes forwarded by another member. If the writes exceed an input queue limit, <c>Refusal</c> says why they must be refused.</summary>
+/// <summary>Writes forwarded by another member. <c>Refusal</c> is set if the input queue has no room for the writes.</summary>
 internal sealed record ForwardedWritesInput(ForwardRequest Request, RefusalReason Refusal);
 
 /// <summary>The log writer has finished a request.</summary>

@@ -3,8 +3,8 @@ using RaftStore.Node.Waiters;
 namespace RaftStore.Node.Loop;
 
 /// <summary>Measures how long there has been no leader. Requests wait during an election. If no leader appears within the sum of the minimum and maximum
-/// election timeouts, this node probably cannot reach a majority. After that time, requests fail at once, so that clients can try another node. Event loop
-/// only.</summary>
+/// election timeouts, this node probably cannot reach a majority. Once the timer has expired, requests fail at once, so that clients can try another node.
+/// Event loop only.</summary>
 internal sealed class LeaderlessTimer(LoopContext context) : LoopComponent
 {
     private readonly long _timeoutMs = (long)context.Options.Raft.MaxElectionTimeoutMs + context.Options.Raft.MinElectionTimeoutMs;

@@ -75,7 +75,7 @@ public sealed class LogFetchWorker
         }
         catch (DataDirectoryException damage)
         {
-            // The damaged entries are already applied, so a snapshot can replace them.
+            // Damage here is not fatal: the entries are already applied, so a new snapshot makes them unnecessary.
             _inputs.AddEvent(new DamagedLog(request.UpTo, damage.Diagnosis));
             _inputs.AddEvent(new LogFetchResponse(request, null, [], request.UpTo));
         }

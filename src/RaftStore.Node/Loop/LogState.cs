@@ -6,12 +6,12 @@ internal sealed class LogState
     /// <summary>The overhead of one log record: the record header, the batch header and padding.</summary>
     private const int RecordOverheadBytes = 128;
 
-    /// <summary>The maximum size that <see cref="RecordShortfall"/> records. Without this limit, a single huge write that did not fit in the log could block
-    /// small writes for a long time.</summary>
+    /// <summary>The cap on the write size that <see cref="RecordShortfall"/> records, in bytes. Without this limit, a single huge write that did not fit in the
+    /// log could block small writes for a long time.</summary>
     private const long MaxShortfallBytes = 1 << 20;
 
-    /// <summary>The disk counts as nearly full once the log can grow by only this many segments. The log uses these segments for new entries while a snapshot
-    /// is being written.</summary>
+    /// <summary>The disk counts as nearly full once the log can grow by only this many segments. The remaining segments hold the entries that arrive while a
+    /// snapshot is being written.</summary>
     private const int SegmentsAhead = 4;
 
     private readonly LogWriter _writer;
@@ -34,8 +34,8 @@ internal sealed class LogState
     /// <summary>The log's length since the last purge, in bytes.</summary>
     public long LengthBytes { get; private set; }
 
-    /// <summary>False while the disk is full. The disk counts as full if a snapshot would not fit. The disk also counts as full if only the log's reserve is
-    /// left and no preallocation is pending.</summary>
+    /// <summary>False while the disk is full. The disk counts as full if a snapshot would not fit. The disk also counts as full if the log has only its
+    /// emergency reserve left (<see cref="NodeOptions.LogReserveBytes"/>), unless more space is being preallocated.</summary>
     public bool HasSpace => Shortage is null && (IsPreallocating || _reservedBytes >= _reserveBytes + _shortfallBytes);
 
     /// <summary>How much disk space is missing for a snapshot of the state; null if there is enough.</summary>
@@ -56,17 +56,17 @@ internal sealed class LogState
     /// <summary>The durations of the last writes.</summary>
     public SyncLatencyWindow SyncLatencyWindow { get; } = new();
 
-    /// <summary>True while the log's thread is preallocating space. Entries that do not fit yet can wait until the preallocation finishes.</summary>
+    /// <summary>True while the log's thread is preallocating space. Entries that do not fit in the log yet can wait for the new space.</summary>
     public bool IsPreallocating { get; private set; }
 
-    /// <summary>True if the log has space for the pending writes plus this many bytes, without using the reserve. A result of false may become true once the
-    /// pending writes complete.</summary>
+    /// <summary>True if the log has space for the pending writes plus this many bytes, without using the reserve. More space may be available once the pending
+    /// writes complete.</summary>
     /// <param name="bytes">An upper bound of the log space needed.</param>
     /// <param name="freesSpace">True for commands that shrink the store. Commands that free space may use half of the log's reserve.</param>
     public bool HasSpaceFor(long bytes, bool freesSpace = false) => Leaves(freesSpace ? _reserveBytes / 2 : _reserveBytes, bytes);
 
     /// <summary>Returns how many leading batches fit in the log. A follower may use three quarters of the log's reserve, whereas a leader uses at most half.
-    /// A follower needs more of the reserve because the leader keeps sending entries until it learns that the follower is short of space.</summary>
+    /// A follower needs more reserved space than a leader, because entries keep arriving until the leader learns that the follower's disk is full.</summary>
     public int CountThatFits(ImmutableArray<EntryBatch> batches)
     {
         int count = 0;
@@ -87,13 +87,13 @@ internal sealed class LogState
         return count;
     }
 
-    /// <summary>Records the size of a write that was too large for the log's free space, even with no other writes pending. The disk counts as full until there
-    /// is room for a write of the recorded size.</summary>
+    /// <summary>Records the size of a write that was too large for the log's free space, even with no other writes pending. The disk then counts as full until
+    /// a write of that size would fit in the log.</summary>
     public void RecordShortfall(long bytes) => _shortfallBytes = Math.Max(_shortfallBytes, Math.Min(bytes, MaxShortfallBytes));
 
     /// <summary>Maximum log space that a batch or command of the given length may take.</summary>
     /// <remarks>Each log record has a header. If a record does not fit in the current segment, the rest of the segment is wasted. To allow for the wasted
-    /// space, a large record counts as twice its length. For small records, the log's reserve absorbs the waste.</remarks>
+    /// space, a large record counts as twice its length. Small records waste so little space that the log's reserve covers it.</remarks>
     public static long CostOf(long bytes) => RecordOverheadBytes + (bytes > EntryBatch.SealBytes ? 2 * bytes : bytes);
 
     /// <summary>Passes a request to the log's thread and returns at once.</summary>
@@ -116,7 +116,7 @@ internal sealed class LogState
     {
         if (completion.SyncMicroseconds > 0)
         {
-            // The duration is 0 if nothing was written and only the free space has changed.
+            // A completion with a sync time of 0 wrote nothing; it only reports a change in free space.
             SyncLatencyWindow.Add(completion.SyncMicroseconds);
         }
 
@@ -137,8 +137,8 @@ internal sealed class LogState
     /// <summary>Polls the free space. Each completed log write reports the free space, but no such reports arrive while the node refuses all writes.</summary>
     public void RefreshSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
 
-    /// <summary>A lower bound on the log bytes that a new snapshot would free. The bound excludes one segment, because only whole segments are
-    /// deleted.</summary>
+    /// <summary>A lower bound on the log bytes that a new snapshot would free. One segment is subtracted from the log's length, because only whole segments can
+    /// be deleted.</summary>
     public long PurgeableBytes => Math.Max(0, LengthBytes - _writer.SegmentBytes);
 
     /// <summary>Keeps this many bytes free for snapshots. If the disk is nearly full, the log also releases its spare space.</summary>
@@ -162,7 +162,7 @@ internal sealed class LogState
     /// followers.</summary>
     public void Purge(long index, long neededAfter)
     {
-        // Pending requests may report the log's length from before the purge. Ignore that length, or it would trigger another snapshot.
+        // Pending requests may report the log's length from before the purge. Ignore the outdated length, which would trigger another snapshot.
         _purgedAfter = _newest;
         LengthBytes = 0;
         _writer.RequestPurge(index, neededAfter);

@@ -47,7 +47,7 @@ internal sealed class LoopContext
     /// <summary>Where this node's log was last found damaged on disk; null if no damage was found.</summary>
     public DamagedLog? DamagedLog { get; set; }
 
-    /// <summary>The rules version of the applied state. Every member supports the applied rules version.</summary>
+    /// <summary>The rules version of the applied state. A rules version takes effect only if every member supports it.</summary>
     public RulesVersion Rules { get; set; }
 
     /// <summary>True while the process is low on memory. A leader that is low on memory refuses commands that need more memory.</summary>
@@ -67,7 +67,7 @@ internal sealed class LoopContext
     public RequestTrace? ContinueTrace(ActivityContext parent) =>
         IsTracing ? new RequestTrace(Options.Observer!.Tracing!, parent, Core.Configuration.Find(Self)?.Name) : null;
 
-    /// <summary>Tells the core that the node has lost or regained a correct state. A node without a correct state must not lead.</summary>
+    /// <summary>Tells the Raft core whether this node's state machine is usable. A node must not lead while its state is corrupt or is being loaded.</summary>
     public void StateChanged()
     {
         if (StateRefusal == RefusalReason.None)

@@ -10,7 +10,7 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
     /// (<see cref="InputQueue.MaxControlRequests"/>).</summary>
     public const int MaxPending = InputQueue.MaxControlRequests;
 
-    /// <summary>How many responses are cached for duplicate requests. Only admin requests need the cache, and they are rare.</summary>
+    /// <summary>How many responses are cached for duplicate requests. The cache is small, because only admin requests use it.</summary>
     private const int MaxResponses = 64;
 
     private readonly List<PendingCall> _pending = [];
@@ -46,8 +46,8 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
         }
     }
 
-    /// <summary>Deduplicates a request that must not be executed twice. A frame may arrive twice, and executing it again would report a failure for a request
-    /// that succeeded.</summary>
+    /// <summary>Deduplicates a request that must not be executed twice. If a duplicate request were executed, it could fail and hide the success of the
+    /// original.</summary>
     /// <returns>False for a duplicate. A duplicate request gets the original request's response as soon as that response is ready.</returns>
     public bool TryAccept(PeerRpcRequest request)
     {
@@ -70,7 +70,8 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
     }
 
     /// <summary>Sends the response to an accepted request.</summary>
-    /// <param name="remember">True to cache the response for duplicates. Pass false if the request had no effect; a duplicate is then executed again.</param>
+    /// <param name="remember">True to cache the response for duplicates. Pass false if the request had no effect, so that a duplicate is executed like a new
+    /// request.</param>
     public void Respond(PeerRpcResponse response, bool remember)
     {
         if (remember)

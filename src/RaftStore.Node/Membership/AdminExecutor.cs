@@ -30,7 +30,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
         Begin(task);
     }
 
-    /// <summary>Ends tasks that were not finished in time.</summary>
+    /// <summary>Times out the admin tasks whose deadline has passed.</summary>
     public override void Tick()
     {
         for (int i = _tasks.Count - 1; i >= 0; i--)
@@ -75,7 +75,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
     }
 
     /// <summary>Handles another member's request. A repair must be addressed to this node. A membership change or a leadership transfer runs only if this node
-    /// leads in the request's term, because the sender may retry with a later leader.</summary>
+    /// is the leader of the request's term. In a later term, the sender may already have resent the request to another leader.</summary>
     private void Handle(AdminRequest request)
     {
         if (!rpc.TryAccept(request))
@@ -85,7 +85,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
 
         if (request.Action is MembershipAction && request.Term <= _termAtStart)
         {
-            // This node may have been the leader in the request's term, and may have started the change before it restarted.
+            // The outcome is unknown: before its restart, this node may have been the leader and started the change.
             Respond(request, new AdminOutcome(AdminResult.Unknown, NodeId.None));
             return;
         }
@@ -123,7 +123,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
                 End(task, outcome: null);
                 break;
             case MembershipAction { Change.HasPlacement: true } when context.Rules < RulesVersion.V5:
-                // Older builds cannot decode a placement, so wait for rules version 5. The wait is short, because the sender has already applied the upgrade.
+                // Older builds cannot decode a placement, so wait for rules version 5. The sender has already applied the upgrade to version 5, so this node
+                // will apply it soon.
                 RetryLater(task);
                 break;
             case MembershipAction change:
@@ -191,8 +192,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
 
     private void RetryLater(AdminTask task) => task.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
 
-    // The core may refuse a retried change because an earlier attempt succeeded; this method detects that case. No change is pending here, so the core's
-    // configuration is committed.
+    // The core may refuse a retried change because an earlier attempt succeeded; this method detects that case. The method is called only when no membership
+    // change is pending, so the current configuration is committed.
     private AdminOutcome? FindEarlierSuccess(AdminAction action)
     {
         Configuration members = context.Core.Configuration;

@@ -6,8 +6,8 @@ namespace RaftStore.Node.Membership;
 /// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node is responsible, otherwise to the leader or to the member under repair. A
 /// request that has to wait for a leader is retried until its deadline. Event loop only.</summary>
 /// <remarks> If the leader is lost, the change is retried with the next leader. Retrying is safe because a request is valid for only one term. Once the new
-/// leader commits its first entry, no further entry of an earlier term can commit. The first attempt's outcome is therefore final before the retry starts, so
-/// the change cannot take effect twice. </remarks>
+/// leader commits its first entry, no further entry of an earlier term can commit. A change cannot take effect twice, because the retry starts only after the
+/// first attempt's outcome is final. </remarks>
 internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderless, PeerRpc rpc, AdminExecutor executor) : LoopComponent
 {
     /// <summary>The maximum number of pending requests. Admin requests are rare, so a low limit is enough.</summary>
@@ -81,7 +81,8 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
     }
 
-    /// <summary>Ends the waiting requests. No request is still executing, because <see cref="PeerRpc"/> and <see cref="AdminExecutor"/> stop first.</summary>
+    /// <summary>Ends the waiting requests. <see cref="PeerRpc"/> and <see cref="AdminExecutor"/> stop before this component, so they have already ended the
+    /// running requests.</summary>
     public override void Stop()
     {
         while (_requests.Count > 0)
@@ -103,7 +104,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
         else if (pending.Action is RepairAction repair)
         {
-            // The member under repair gets a shorter timeout, so that its progress report arrives before this node's deadline.
+            // Give the member only part of the remaining time, so that its report on the repair arrives before the caller's deadline.
             Send(pending, repair.Member, (pending.DeadlineMs - context.NowMs) * 3 / 4);
         }
         else if (!core.Leader.IsNone && core.Term > pending.LostTerm)
@@ -186,7 +187,7 @@ internal sealed class PendingAdminRequest(AdminInput input)
 
     public long NotBeforeMs { get; set; }
 
-    /// <summary>The last term in which the leader was lost before it responded to this request; 0 for none. The request is resent only in a later
+    /// <summary>The term of the last leader that was lost without responding to this request; 0 for none. The request is resent only to the leader of a later
     /// term.</summary>
     public long LostTerm { get; set; }
 

@@ -4,8 +4,8 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Node.Membership;
 
 /// <summary>Publishes this node's zone and leader priority if the cluster configuration has other values. Needs rules version 5. Event loop only.</summary>
-/// <remarks>The values are compared on every tick, because they may match only temporarily. A restarted node may see an old configuration at first. A request
-/// that the node sent before its restart may also commit later.</remarks>
+/// <remarks>The zone and priority are compared with the configuration on every tick, because a match may not last. A restarted node may see an old
+/// configuration at first. Also, an update that the node requested before a restart may commit after the restart.</remarks>
 internal sealed class PlacementPublisher(LoopContext context, AdminRouter router) : LoopComponent
 {
     private Task? _attempt;

@@ -3,7 +3,7 @@ namespace RaftStore.Node.Messages;
 /// <summary>A member's state hash at an applied index.</summary>
 /// <param name="State">The index and the hash.</param>
 /// <param name="HashFormat">The version of the hash; only hashes of the same version can be compared.</param>
-/// <param name="WantsResponse">True if the sender asks for the receiver's hash at that index.</param>
+/// <param name="WantsResponse">True if the receiver should respond with its own hash for the same log index.</param>
 internal sealed record StateHashReport(NodeId From, NodeId To, long Term, StateHash State, uint HashFormat, bool WantsResponse) : Message(From, To, Term);
 
 /// <summary>Asks the leader of the given term for a snapshot, to repair the sender's corrupt state.</summary>

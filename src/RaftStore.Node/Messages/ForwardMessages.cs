@@ -5,7 +5,7 @@ namespace RaftStore.Node.Messages;
 /// <summary>The outcome of a forwarded command. The numbers are part of the wire format.</summary>
 internal enum ForwardOutcome : byte
 {
-    /// <summary>Committed and applied; the result follows.</summary>
+    /// <summary>The command was committed and applied, and the response includes its result.</summary>
     Applied = 0,
 
     /// <summary>The receiver is not the leader of the request's term, or the command's log entry was overwritten. The command was not applied and never will
@@ -34,8 +34,8 @@ internal enum ForwardOutcome : byte
 /// <param name="RecordsOrigin">True if the leader must record the sender and the command's id in the log entry. Needs rules version 5.</param>
 internal readonly record struct ForwardedCommand(ulong Id, uint TimeoutMs, ReadOnlyMemory<byte> Command, bool RecordsOrigin = false);
 
-/// <summary>Commands forwarded to the leader of <paramref name="Term"/>. A leader of any other term refuses the commands, so a late or repeated frame is
-/// harmless.</summary>
+/// <summary>Commands forwarded to the leader of <paramref name="Term"/>. A delayed frame is harmless, because the leader of any other term refuses its
+/// commands.</summary>
 /// <param name="CommandBytes">The total length of the commands.</param>
 internal sealed record ForwardRequest(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedCommand> Commands, long CommandBytes)
     : Message(From, To, Term)
@@ -58,7 +58,7 @@ internal sealed record ForwardQuery(NodeId From, NodeId To, long Term, IReadOnly
 /// <summary>The outcomes of forwarded commands.</summary>
 internal sealed record ForwardResponse(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedResult> Results) : Message(From, To, Term)
 {
-    /// <summary>The sender's applied index. Every command that this response reports as applied is at or below this index. The value is 0 (omitted) before
-    /// rules version 2, because older builds cannot decode this field.</summary>
+    /// <summary>The sender's applied index. Every command that this response reports as applied is at or below this index. Before rules version 2, this field
+    /// is 0 and is not sent, because older builds cannot decode it.</summary>
     public long AppliedIndex { get; init; }
 }

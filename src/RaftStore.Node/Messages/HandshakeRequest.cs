@@ -69,7 +69,7 @@ public enum HandshakeChannel
     /// <summary>The connection carries <see cref="PeerChannel.Snapshot"/>.</summary>
     Snapshot = 3,
 
-    /// <summary>The bootstrap protocol. Instead of frames, both sides send <see cref="BootstrapMessage"/>s.</summary>
+    /// <summary>The bootstrap protocol. A bootstrap connection carries <see cref="BootstrapMessage"/>s instead of frames.</summary>
     Bootstrap = 4,
 
     /// <summary>A probe. The acceptor describes itself in the response and closes the connection.</summary>

@@ -39,7 +39,7 @@ public sealed record HandshakeResponse
     [ProtoMember(8)]
     public NodeStage Stage { get; init; }
 
-    /// <summary>A random number that changes each time the acceptor starts. The number distinguishes processes that use the same node name.</summary>
+    /// <summary>A random number that changes each time the acceptor starts. Two processes with the same node name can be told apart by this number.</summary>
     [ProtoMember(9, DataFormat = DataFormat.FixedSize)]
     public ulong Incarnation { get; init; }
 

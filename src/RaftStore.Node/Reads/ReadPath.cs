@@ -219,7 +219,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
 
     private void Finish(ReadWaiter read, RefusalReason reason)
     {
-        // Even with a confirmed index, the read is refused if the state is corrupt or a snapshot is being loaded.
+        // Refuse even a confirmed read while the state is corrupt or a snapshot is being loaded.
         reason = reason == RefusalReason.None ? context.StateRefusal : reason;
         context.Counters.ConfirmedReads += reason == RefusalReason.None ? 1 : 0;
         read.Trace?.End(reason);

@@ -3,8 +3,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Reads;
 
-/// <summary>Reads that wait until this node has applied a revision, sorted by revision. One comparison shows whether any read can complete. Event loop
-/// only.</summary>
+/// <summary>Reads that wait until this node has applied a revision, sorted by revision. Checking the lowest awaited revision is enough to tell whether any read
+/// can complete. Event loop only.</summary>
 internal sealed class RevisionWaiters(LoopContext context)
 {
     private readonly SortedSet<ReadWaiter> _waiting = new(Comparer<ReadWaiter>.Create(
@@ -77,7 +77,7 @@ internal sealed class RevisionWaiters(LoopContext context)
 
     private void Finish(ReadWaiter read, RefusalReason reason)
     {
-        // Even if the revision is reached, the read is refused if the state is corrupt or a snapshot is being loaded.
+        // While the state is corrupt or a snapshot is being loaded, refuse the read even though its revision is applied.
         reason = reason == RefusalReason.None ? context.StateRefusal : reason;
         context.Deadlines.Remove(read);
         context.ReleaseWaiter();

@@ -21,7 +21,7 @@ public sealed record QuorumLossRecovery
     /// <summary>The last entry in the snapshot; (0, 0) if there is none.</summary>
     public required EntryId Snapshot { get; init; }
 
-    /// <summary>The last durable entry in this node's log. The other nodes' logs may have been longer.</summary>
+    /// <summary>The last durable entry in this node's log. The lost nodes may have had entries that this node lacks.</summary>
     public required EntryId Last { get; init; }
 
     /// <summary>The last entry that this node knew to be committed. Nodes learn of commits with a delay, so later entries may be committed too.</summary>
@@ -33,7 +33,7 @@ public sealed record QuorumLossRecovery
     /// <summary>The store's revision at <see cref="CommitIndex"/>.</summary>
     public required long CommittedRevision { get; init; }
 
-    /// <summary>The length of an incomplete record left by a crash, in bytes. This node never acknowledged the incomplete record.</summary>
+    /// <summary>The size in bytes of a log record that a crash left incomplete. This node never acknowledged the incomplete record.</summary>
     public required long TornBytes { get; init; }
 
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
@@ -52,7 +52,7 @@ public sealed record QuorumLossRecovery
     /// acknowledged.</summary>
     public required KvStore Store { get; init; }
 
-    /// <summary>Reads a directory of a formed cluster.</summary>
+    /// <summary>Reads the data directory of a node whose cluster has finished bootstrapping.</summary>
     /// <param name="beforeIndex">The first entry to skip; all later ones are skipped too. Entries in the snapshot cannot be skipped.</param>
     /// <exception cref="DataDirectoryException">A file in the directory is damaged, or its cluster was never formed.</exception>
     /// <exception cref="ApplyException">An entry cannot be applied.</exception>
@@ -109,8 +109,8 @@ public sealed record QuorumLossRecovery
 
     /// <summary>Creates a one-member cluster in the same directory, and archives the old data. A crash leaves either the old data or the new cluster.</summary>
     /// <param name="directory">The directory, still locked.</param>
-    /// <exception cref="StorageIoException">The disk is full or failed. Either the old data is unchanged, or the node finishes replacing it at the next
-    /// start.</exception>
+    /// <exception cref="StorageIoException">The disk is full or failed. After a disk failure, either the old data is intact, or the node's next start completes
+    /// the switch to the new cluster.</exception>
     public void Replace(IFileSystem files, DataDirectory directory, RestoredCluster plan)
     {
         directory.DiscardReplacement();

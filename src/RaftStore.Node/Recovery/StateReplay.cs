@@ -11,7 +11,7 @@ internal sealed class StateReplay
     private long _keptBytes;
 
     /// <summary>Loads the newest snapshot, if there is one.</summary>
-    /// <param name="initialMembers">The members if there is no snapshot.</param>
+    /// <param name="initialMembers">The configuration to start from if there is no snapshot.</param>
     /// <param name="maxKeptBytes">Maximum bytes of applied batches to keep.</param>
     /// <param name="report">Called periodically with the progress; may be null.</param>
     /// <exception cref="DataDirectoryException">The snapshot is damaged.</exception>

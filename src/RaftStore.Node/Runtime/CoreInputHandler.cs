@@ -2,8 +2,8 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Feeds the Raft core with ticks, log completions, and the messages that need a disk space check. All other messages reach the core directly from
-/// <see cref="InputRouter"/>. Event loop only.</summary>
+/// <summary>Passes clock ticks and completed log writes to the Raft core. Also passes on the messages that first need a check for disk space. All other
+/// messages reach the core directly from <see cref="InputRouter"/>. Event loop only.</summary>
 internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMessages held) : LoopComponent
 {
     private readonly RaftNode _core = context.Core;
@@ -44,12 +44,13 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
         int count = HasTooMuchToApply ? 0 : log.CountThatFits(append.Batches);
         if (count == 0)
         {
-            // Drop the entries: the remaining disk space is reserved for votes, or too many entries are unapplied. The leader keeps probing.
+            // Drop the new entries, because the disk is full or too many entries are waiting to be applied. The last free disk space is kept for recording
+            // votes. The leader keeps probing.
             context.Counters.AppendsDropped++;
             return;
         }
 
-        // Accepting a prefix is safe: the leader could have sent only these batches, and will resend the rest.
+        // Accepting only the first batches is safe: the effect is that of a shorter AppendEntries, and the leader will resend the rest.
         _core.Step(count == append.Batches.Length ? append : append with { Batches = append.Batches[..count] });
     }
 

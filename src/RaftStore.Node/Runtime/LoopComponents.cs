@@ -46,7 +46,7 @@ internal sealed class LoopComponents
         StateRepair repair = new(context, checker, (snapshots, installer), workers.Snapshots, start.Quarantine.Read());
         AdminExecutor admin = new(context, _rpc, repair);
 
-        // An iteration calls each method on the components in this order.
+        // The event loop calls the components in the order of the list below.
         AdminRouter router = new(context, leaderless, _rpc, admin);
         InOrder =
         [

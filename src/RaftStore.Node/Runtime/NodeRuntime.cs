@@ -15,10 +15,10 @@ public sealed class NodeRuntime : IDisposable
     /// <summary>How often to check whether delayed log writes may continue, or whether a thread has ended.</summary>
     private const int PollMs = 10;
 
-    /// <summary>Workers are woken when there is work. This timeout only limits the harm of a missed wake-up.</summary>
+    /// <summary>Workers are woken when there is work. An idle worker also wakes up after this timeout, in case it missed a signal.</summary>
     private const int IdleWaitMs = 1000;
 
-    /// <summary><see cref="Stop"/> considers the disk hung after this long without a completed write. A sync takes milliseconds, or a second or two on a bad
+    /// <summary>If no write completes for this long, <see cref="Stop"/> assumes that the disk is hung. A sync takes milliseconds, or a second or two on a bad
     /// disk.</summary>
     private const int DiskHangMs = 5000;
 
@@ -74,7 +74,7 @@ public sealed class NodeRuntime : IDisposable
         _logFetchThread = MakeThread("raftstore-fetch", RunLogFetches);
     }
 
-    /// <summary>How long to delay each log write, in milliseconds; 0 unless a fault is injected. Lowering the value also affects writes that are already
+    /// <summary>How long to delay each log write, in milliseconds; 0 unless a fault is injected. A shorter delay also applies to writes that are already
     /// waiting.</summary>
     public int LogStallMs
     {
@@ -98,8 +98,8 @@ public sealed class NodeRuntime : IDisposable
         _logFetchThread.Start();
     }
 
-    /// <summary>Estimates the number of pending requests. Stale reads are never queued, so they cannot be counted directly. To account for stale reads, the
-    /// estimate is at least a quarter of the number of active clients.</summary>
+    /// <summary>Estimates the number of pending requests. Stale reads are never queued, so they cannot be counted directly. To account for stale reads, assume
+    /// at least one pending request for every four active clients.</summary>
     private int CountRequests() => Math.Max(_replica.Waiters, _clients.Take() / 4);
 
     /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>
@@ -137,7 +137,7 @@ public sealed class NodeRuntime : IDisposable
 
     private bool JoinUnlessDiskHangs(Thread thread)
     {
-        // Count waits instead of reading a clock, so that a suspended process is not mistaken for a hung disk.
+        // Measure the timeout by counting polls. A clock would keep running while the process is suspended, and the pause would look like a hung disk.
         int finished = Volatile.Read(ref _writesFinished);
         int waits = 0;
         while (thread != Thread.CurrentThread && !thread.Join(PollMs))

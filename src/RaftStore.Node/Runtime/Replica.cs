@@ -100,7 +100,7 @@ public sealed class Replica
         ArgumentOutOfRangeException.ThrowIfGreaterThan(command.Length, ForwardCodec.MaxCommandBytes, nameof(command));
         if (KvCommand.Check(command.Span) is { } broken)
         {
-            // Once committed, an invalid command would stop every node, even after a restart.
+            // If an invalid command were committed, every node would halt on it, and would halt again after each restart.
             throw new ArgumentException($"This command cannot be applied: {broken}.", nameof(command));
         }
 
@@ -124,14 +124,14 @@ public sealed class Replica
         return new ValueTask<WriteOutcome>(new WriteOutcome(WriteCertainty.NotApplied, refusal, default));
     }
 
-    /// <summary>Completes once <see cref="View"/> includes every write acknowledged by any node before the call. A read of the view after the task completes is
-    /// linearizable. All waiting reads share one ReadIndex.</summary>
-    /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
+    /// <summary>Completes once <see cref="View"/> includes every write acknowledged by any node before the call. Reading <see cref="View"/> is linearizable
+    /// once the returned task has completed. All waiting reads share one ReadIndex.</summary>
+    /// <returns>Why the read is refused; <see cref="RefusalReason.None"/> if it may proceed.</returns>
     public ValueTask<RefusalReason> ConfirmReadAsync(long deadlineMs, ContinuationThread resumeOn = ContinuationThread.ThreadPool, bool waitsForLeader = false)
         => EnqueueRead(revision: 0, deadlineMs, resumeOn, waitsForLeader);
 
     /// <summary>Completes once <see cref="View"/> has reached the given revision.</summary>
-    /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
+    /// <returns>Why the read is refused; <see cref="RefusalReason.None"/> if it may proceed.</returns>
     public ValueTask<RefusalReason> WaitForRevisionAsync(long revision, long deadlineMs, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
     {
         if (revision <= View?.Revision)
@@ -178,8 +178,8 @@ public sealed class Replica
     /// <summary>Repairs the state of a quarantined member. Completes when the member serves requests again. If <paramref name="deadlineMs"/> passes first,
     /// returns the current progress. The repair continues in the background after the deadline; call this method again for an update.</summary>
     /// <param name="member">The member to repair.</param>
-    /// <param name="trusts">True to keep the member's state instead of copying the leader's. Refused if a majority of the members agree on a different
-    /// state.</param>
+    /// <param name="trusts">True to keep the member's state instead of copying the leader's. A member may not keep its state if a majority of the members agree
+    /// on a different state.</param>
     /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
     public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => SubmitAdminAction(new RepairAction(member, trusts), deadlineMs);
 
@@ -215,7 +215,7 @@ public sealed class Replica
     /// <summary>Reports that a connection to a peer was lost, along with all frames queued on it.</summary>
     public void PeerLost(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerConnectionChange(peer, channel, IsConnected: false));
 
-    /// <summary>Reports that all connections from a peer have ended. Call this only after the last frame from those connections was received.</summary>
+    /// <summary>Reports that all connections from a peer have ended. Call this only after the peer's last frame has been passed to this replica.</summary>
     public void PeerDisconnected(NodeId peer) => _inputs.AddEvent(new PeerDisconnectedInput(peer));
 
     /// <summary>Reports evidence that a peer's process has ended. If the peer is the leader, a failover begins at once.</summary>
@@ -240,7 +240,7 @@ public sealed class Replica
     /// only.</summary>
     /// <param name="nowMs">Monotonic milliseconds.</param>
     /// <param name="clock">The clock to read after the inputs are dequeued; null if no time passes during an iteration. If the thread was paused,
-    /// <paramref name="nowMs"/> is stale. With a stale time, a lease renewal could get a timestamp from before it was sent.</param>
+    /// <paramref name="nowMs"/> is stale. A stale time could give a lease renewal a timestamp earlier than the client's request.</param>
     /// <returns>True if the iteration did any work.</returns>
     /// <exception cref="RaftInvariantException">A safety rule is broken: the node must stop (exit code 5).</exception>
     /// <exception cref="LostEntriesException">The disk has lost synced data: the node must stop (exit code 3).</exception>

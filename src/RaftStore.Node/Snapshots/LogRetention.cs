@@ -8,8 +8,8 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     /// <summary>How often to release the log entries that followers no longer need.</summary>
     public const long ReleaseMs = 1_000;
 
-    // The last entry of each follower's installed snapshot. Replication resumes after the snapshot's last entry, even if the follower's match index is lower.
-    // NeededAfter drops removed members, so the dictionary stays small.
+    // The last entry of each follower's installed snapshot. A follower that has installed a snapshot needs only later entries, even if its match index is still
+    // lower. The dictionary stays small, because the NeededAfter method deletes members that have left the cluster.
     private readonly Dictionary<NodeId, long> _installed = [];
     private (long Previous, long Newest) _snapshots;
     private long _releasedAfter;

@@ -9,7 +9,7 @@ internal sealed record SaveSnapshotJob(KvReader Reader, SnapshotMetadata Metadat
 /// <summary>Send the newest snapshot to a follower.</summary>
 /// <param name="Term">The term in which this node leads.</param>
 /// <param name="MinIndex">The lowest index at which a snapshot is useful to the follower.</param>
-/// <param name="IsForReadReplica">True if the peer is a read replica. Transfers to other members take priority.</param>
+/// <param name="IsForReadReplica">True if the peer is a read replica. Snapshots for read replicas are sent with the lowest priority.</param>
 internal sealed record SendSnapshotJob(NodeId Peer, long Term, long MinIndex, bool IsForReadReplica = false);
 
 /// <summary>A follower has acknowledged an offset in the snapshot file.</summary>
@@ -24,7 +24,8 @@ internal sealed record CancelSendsJob;
 /// <summary>Stop sending all but the newest snapshot, to free disk space.</summary>
 internal sealed record CancelOldSendsJob;
 
-/// <summary>Store a received chunk. Either the core has accepted the chunk, or the chunk belongs to a repair.</summary>
+/// <summary>Store a received chunk. A chunk is stored only if the Raft core has accepted it, or if this node requested the snapshot to repair its
+/// state.</summary>
 /// <param name="Replaces">True if the received snapshot may replace a corrupt local snapshot at the same index.</param>
 internal sealed record StoreChunkJob(InstallSnapshot Chunk, bool Replaces = false);
 
@@ -68,7 +69,7 @@ internal sealed record SnapshotReceivedEvent(NodeId Sender, long Term, SnapshotM
 /// <param name="Dropped">The old state, to free first; null if there is none.</param>
 internal sealed record LoadSnapshotJob(SnapshotMetadata Metadata, KvStore? Dropped = null);
 
-/// <summary>Do not load the last received snapshot, because this node already has its entries in the log.</summary>
+/// <summary>Skip loading the snapshot that was just received, because this node's log already has the entries that it covers.</summary>
 internal sealed record SkipSnapshotJob;
 
 /// <summary>How much of a snapshot is loaded.</summary>

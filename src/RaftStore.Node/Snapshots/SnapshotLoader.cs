@@ -18,7 +18,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
     /// <summary>True while a state is being loaded.</summary>
     public bool IsInProgress => _job is not null;
 
-    /// <summary>Frees the old state's memory at once; may be null.</summary>
+    /// <summary>An optional callback that frees the old state's memory at once.</summary>
     public Action? Reclaim { get; set; }
 
     public void Begin(LoadSnapshotJob job)

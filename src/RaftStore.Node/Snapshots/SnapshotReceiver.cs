@@ -14,8 +14,8 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     private bool _replaces;
     private bool _isUndecided;
 
-    /// <summary>True if a received snapshot can be checked now. The check waits until the event loop has decided whether to load the previous snapshot.
-    /// Without this wait, the new file could replace a snapshot that the node is about to load.</summary>
+    /// <summary>True if a received snapshot can be checked now. A new snapshot is not checked until the event loop has decided whether to load the previous
+    /// snapshot. Checking earlier could replace a snapshot file that the node is about to load.</summary>
     public bool CanCheck => _checked is not null && !_isUndecided;
 
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>
@@ -40,7 +40,8 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
 
         if (store.MissingBytes(chunk.Snapshot) > 0)
         {
-            // Send no response: the sender retries the chunk and eventually gives up. A partial file would only take disk space from the log.
+            // The snapshot does not fit on the disk, so ignore the chunk: the sender retries and eventually gives up. Storing part of the snapshot would waste
+            // disk space that the log needs.
             inputs.AddEvent(new SnapshotNoSpaceEvent(chunk.Snapshot.LengthBytes));
             return;
         }
@@ -83,11 +84,12 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         }
         catch (StorageIoException failure) when (failure.IsDiskFull)
         {
-            // The file is dropped. The sender detects the loss with its next probe.
+            // The file is dropped. The sender's next probe tells it that the received data is gone.
         }
     }
 
-    /// <summary>Records that the event loop has decided whether to load the last snapshot. The next snapshot is checked after any load has finished.</summary>
+    /// <summary>Records that the event loop has decided whether to load the last snapshot. If the snapshot is being loaded, checking the next snapshot waits
+    /// until loading has finished.</summary>
     public void Decided() => _isUndecided = false;
 
     private void BeginChecking(InstallSnapshot last, bool replaces)

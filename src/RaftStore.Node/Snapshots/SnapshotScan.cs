@@ -17,7 +17,7 @@ internal sealed class SnapshotScan(SnapshotFileReader reader, KvSnapshotLoader l
     /// <summary>Reads the next piece.</summary>
     /// <returns>True at the end, after every checksum in the file has matched.</returns>
     /// <exception cref="DataDirectoryException">The file is damaged.</exception>
-    /// <exception cref="FormatException">This release cannot read the file's content.</exception>
+    /// <exception cref="FormatException">The file's content is in a format that this version of RaftStore cannot read.</exception>
     public bool ReadNext()
     {
         for (int read = 0; read < pieceBytes;)

@@ -7,8 +7,7 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>Decides when this node takes a snapshot of its state, and tracks the newest durable snapshot. Event loop only.</summary>
 internal sealed class SnapshotScheduler : LoopComponent
 {
-    /// <summary>How long to delay the next snapshot if the last snapshot failed for lack of space, or was taken on a full disk. The delay also gives an
-    /// operator time to free space.</summary>
+    /// <summary>The minimum time between snapshot attempts while the disk is full. The delay also gives an operator time to free space.</summary>
     private const long RetryMs = 10_000;
 
     /// <summary>How long to wait before the next snapshot, so that the log can be purged and the disk checked again first.</summary>
@@ -25,7 +24,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// burst would slow down the writes and soon be out of date.</summary>
     private const int BurstFactor = 4;
 
-    /// <summary>A burst is a write rate high enough to make a snapshot due within this many milliseconds.</summary>
+    /// <summary>Writes count as a burst if, at their current rate, they would trigger a snapshot within this many milliseconds.</summary>
     private const long BurstWindowMs = 20_000;
 
     /// <summary>A burst ends once the write rate has been below the burst threshold for this many milliseconds.</summary>
@@ -98,8 +97,8 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>True if the state has shrunk by more than an eighth since the last snapshot attempt, so a retry need not wait.</summary>
     private bool HasShrunk => _applier.Store is { } store && store.SnapshotBytes < _triedBytes - (_triedBytes / 8);
 
-    /// <summary>False until a newly joined node has applied a configuration entry. At first, a new node has only the member list that it received on joining. A
-    /// snapshot must not record that initial list, because the list is newer than the applied state.</summary>
+    /// <summary>False until a newly joined node has applied a configuration entry. At first, a new node has only the member list that it received on joining.
+    /// The member list from the time of joining is newer than the applied state, so a snapshot must not record it.</summary>
     private bool KnowsMembers => !_initialMembers.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _initialMembers);
 
     public override void Register(InputRouter inputs)
@@ -132,8 +131,8 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
     }
 
-    /// <summary>Takes a snapshot if one is due. A corrupt state is never saved, because its snapshot would cause the correct log entries to be
-    /// purged.</summary>
+    /// <summary>Takes a snapshot if one is due. A corrupt state is never saved: after the snapshot, the node would purge the log entries that hold the correct
+    /// data.</summary>
     public override void EndIteration()
     {
         _dueSinceMs = _context.Divergence is null && IsDue && KnowsMembers ? _dueSinceMs ?? _context.NowMs : null;
@@ -169,7 +168,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     }
 
     /// <summary>Records a snapshot that is durable under its final name.</summary>
-    /// <param name="replaces">True to record the snapshot as the newest, regardless of its index.</param>
+    /// <param name="replaces">True to treat this snapshot as the newest even if its index is not higher than the previous snapshot's.</param>
     public void RecordLatest(SnapshotMetadata metadata, bool replaces = false)
     {
         if (replaces || metadata.LastIncluded.Index > LatestIndex)
@@ -255,7 +254,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>The disk space for a snapshot of this size.</summary>
     private SnapshotSpaceEstimator SpaceFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
 
-    // Do not clear _saving if it already refers to a newer snapshot, which was started for a follower.
+    // Clear _saving only if it refers to the snapshot that ended. A newer snapshot may already have been started for a follower.
     private void Ended(SnapshotMetadata metadata)
     {
         _saving = _saving?.Metadata.LastIncluded == metadata.LastIncluded ? null : _saving;

@@ -27,7 +27,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// the largest snapshot.</summary>
     private const long StuckMs = 600_000;
 
-    // For each pending probe: how many bytes had been sent before the probe.
+    // How much of the file had been sent at the time of each unanswered probe, in bytes.
     private readonly Queue<long> _probes = new();
 
     private long _nextOffset;
@@ -119,7 +119,8 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
             return;
         }
 
-        // A repeated offset does not always mean a lost chunk. The response may be for an older probe, or for a chunk sent before a resend.
+        // If the follower acknowledges the same offset twice, a chunk may be lost. However, a repeated acknowledgement may also be a late response to an
+        // earlier probe, or to a chunk that has since been resent.
         bool isExplained = _probes.TryDequeue(out long sentBefore) && _ackedOffset >= Math.Max(sentBefore, _heldOffset);
         _isLost |= !isExplained && !_isResent && !isChecking;
     }

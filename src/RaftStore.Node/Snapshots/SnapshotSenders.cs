@@ -101,7 +101,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         }
     }
 
-    /// <summary>Sends one chunk to the next follower in turn, if its window and the rate allow it.</summary>
+    /// <summary>Sends one chunk to the next follower, unless the rate limit is reached or that follower has too many chunks in flight.</summary>
     public bool SendNext(long nowMs)
     {
         for (int i = _sends.Count - 1; i >= 0; i--)

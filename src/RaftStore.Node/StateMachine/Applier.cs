@@ -42,7 +42,7 @@ internal sealed class Applier
     // True if a snapshot was installed and Apply has not reported the installation yet.
     private bool _isReplaced;
 
-    // The last entry and the cluster time of the last finished batch. Readers may not see this batch yet.
+    // The last entry and the cluster time of the last finished batch. A finished batch is not visible to readers until it is published.
     private EntryId _done;
     private long _doneClusterTimeMs;
 
@@ -63,7 +63,7 @@ internal sealed class Applier
     /// <summary>The state machine; null while a snapshot is being loaded.</summary>
     public KvStore? Store => _store;
 
-    /// <summary>Cancelled once <see cref="Store"/> is dropped.</summary>
+    /// <summary>A token that is cancelled when <see cref="Store"/> is discarded to make room for a snapshot.</summary>
     public CancellationToken Dropped => _dropped.Token;
 
     /// <summary>The last entry that readers can see; always the last one of its batch.</summary>
@@ -106,7 +106,7 @@ internal sealed class Applier
         long startUs = _microseconds();
         long endUs = startUs + SliceUs;
 
-        // If a batch took several iterations, publish it as soon as it is finished, because the next batch may be just as slow.
+        // If a batch spans several iterations, make it visible as soon as it is applied. Waiting for the next batch could take just as long again.
         bool isOverdue = _batch is not null;
         for (bool isTimeOver = false; !isTimeOver && Next() is { } batch && TryFinish(batch, endUs);)
         {
@@ -143,18 +143,18 @@ internal sealed class Applier
         _isInEntry = false;
         _store = null;
 
-        // The dropped state may come from a snapshot that Apply has not reported yet. Cancel that report.
+        // If the dropped state came from a snapshot that was only just installed, Apply must no longer report that installation.
         _isReplaced = false;
 
-        // Cancel all reads that still use the dropped state. The reads run on their own threads.
+        // Cancel all reads that still use the dropped state. Readers run on other threads than the event loop.
         _ = _dropped.CancelAsync();
         _dropped = new CancellationTokenSource();
         _writes.SnapshotInstalled(snapshotIndex);
         return dropped;
     }
 
-    /// <summary>Installs the state of a snapshot. The snapshot must be newer than the dropped state. If the dropped state was corrupt, a snapshot at the same
-    /// index is allowed too.</summary>
+    /// <summary>Installs the state of a snapshot. The snapshot must be newer than the dropped state. A snapshot that replaces a corrupt state may also have the
+    /// same index as that state.</summary>
     public void Install(KvStore store, SnapshotMetadata metadata)
     {
         Invariant.Check(_store is null, $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped");

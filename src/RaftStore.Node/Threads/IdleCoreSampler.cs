@@ -50,8 +50,8 @@ internal sealed class IdleCoreSampler : IDisposable
     }
 
     /// <summary>Reads the total idle time from <c>/proc/stat</c>, or from a file in the same format.</summary>
-    /// <returns>The idle time in seconds, or 0 if the file cannot be read. The file may be missing or inaccessible, or too many files may be open. Without the
-    /// file, no core counts as idle, so high load never moves work off the event loop's thread.</returns>
+    /// <returns>The idle time in seconds, or 0 if the file cannot be read. The file may be missing or inaccessible, or too many files may be open. If the idle
+    /// time is unknown, all cores count as busy, and the event loop does not offload work under high load.</returns>
     internal static double IdleSeconds(string path = "/proc/stat")
     {
         try

@@ -6,7 +6,7 @@ namespace RaftStore.Node.Threads;
 /// thread. Work is offloaded if syncs are slow, or if the event loop is busy while other cores are idle. Thread-safe, unless marked otherwise.</summary>
 internal sealed class InlinePolicy
 {
-    /// <summary>A log write counts as slow above this duration. For a slow write, waking another thread is cheaper than writing inline.</summary>
+    /// <summary>A log write counts as slow above this duration. Handing a slow write to another thread costs less than blocking the event loop.</summary>
     private const long SlowMicroseconds = 4000;
 
     /// <summary>Once the average log write takes less than this, writes run inline again. The gap between the two thresholds prevents flapping.</summary>
@@ -14,8 +14,8 @@ internal sealed class InlinePolicy
 
     private const double FullShare = 0.8;
 
-    /// <summary>Work runs inline again once the load falls below this value. Offloading work lowers the load. To prevent flapping, this threshold is less than
-    /// half of <see cref="FullShare"/>.</summary>
+    /// <summary>Work runs inline again once the load falls below this value. Moving work to other threads lowers the event loop's load. This threshold is less
+    /// than half of <see cref="FullShare"/>, so that the work does not move straight back.</summary>
     private const double LightShare = 0.35;
 
     private long _averageMicroseconds;

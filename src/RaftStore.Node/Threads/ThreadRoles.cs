@@ -2,11 +2,11 @@ namespace RaftStore.Node.Threads;
 
 /// <summary>Decides which of a node's two main threads runs the event loop and which writes the log.</summary>
 /// <remarks> While syncs are fast, one thread alternates between both roles and the other sleeps, because waking a thread costs more than a fast sync. Writes
-/// that arrive during a sync form the next batch. A hung sync cannot be interrupted, so in that case the sleeping thread takes over the event loop. The blocked
-/// thread keeps writing the log. </remarks>
+/// that arrive during a sync form the next batch. If a sync hangs, the sleeping thread takes over the event loop, because a sync cannot be interrupted. The
+/// thread that is blocked in the sync becomes the log writer. </remarks>
 internal sealed class ThreadRoles(Func<long> nowMs)
 {
-    /// <summary>How long a write may block the event loop before the other thread takes over the loop. The value is a fifth of the heartbeat
+    /// <summary>How long a write may block the event loop before the other thread takes over the loop. The limit of 20 ms is a fifth of the default heartbeat
     /// interval.</summary>
     public const int TakeOverMs = 20;
 
@@ -55,7 +55,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
     }
 
     /// <summary>Called by the event loop's thread after it has written.</summary>
-    /// <returns>False if the write took so long that the other thread now runs the event loop. After such a takeover, the calling thread remains the log
+    /// <returns>False if the write took so long that the other thread now runs the event loop. A thread that has lost the event loop continues as the log
     /// writer.</returns>
     public bool EndWriting()
     {
@@ -85,7 +85,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Called by the log's thread to become idle. If writes are pending, the thread keeps its role and must write them.</summary>
+    /// <summary>Called by the log's thread to become idle. If writes are pending, the calling thread remains the log writer and must perform them.</summary>
     /// <returns>True if the thread is idle now.</returns>
     public bool TryLeaveLog(Func<bool> hasWork)
     {
@@ -101,7 +101,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Stops assigning roles. If log writes were already delegated, the other thread still performs them.</summary>
+    /// <summary>Stops assigning roles. Log writes that the event loop has already handed to the other thread are still performed.</summary>
     public void End()
     {
         lock (_gate)
@@ -133,7 +133,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
 
         if (_loopWritesSinceMs != NotWriting && nowMs() - _loopWritesSinceMs >= TakeOverMs)
         {
-            // Take over the event loop. The other thread, which is blocked in a write, becomes the log writer.
+            // Take over the event loop. The thread that ran the loop is blocked in a write, and becomes the log writer.
             _loopWritesSinceMs = NotWriting;
             return ThreadRole.EventLoop;
         }

@@ -9,8 +9,8 @@ internal enum ContinuationMode
     /// <summary>All continuations run on the event loop's thread, because a simulation has no other thread.</summary>
     AllInline,
 
-    /// <summary>Continuations that opt in run on the event loop's thread, for up to <see cref="CompletionBatch.MaxInlineMs"/> after an iteration. All other
-    /// continuations run on the thread pool.</summary>
+    /// <summary>Continuations run on the thread pool, unless the caller asks for the event loop's thread. The loop spends at most
+    /// <see cref="CompletionBatch.MaxInlineMs"/> on continuations after each iteration.</summary>
     SomeInline,
 
     /// <summary>All continuations run on the thread pool.</summary>
@@ -21,11 +21,12 @@ internal enum ContinuationMode
 /// callers. Event loop only.</summary>
 internal sealed class CompletionBatch
 {
-    /// <summary>How long continuations may run on the event loop's thread after an iteration. After that time, the remaining continuations go to the thread
-    /// pool.</summary>
+    /// <summary>How long continuations may run on the event loop's thread after an iteration. Continuations that have not started within this limit go to the
+    /// thread pool.</summary>
     public const int MaxInlineMs = 5;
 
-    /// <summary>The maximum number of callers that one work item resumes. The limit is low enough to spread a large batch over all processors.</summary>
+    /// <summary>The maximum number of callers that one work item resumes. Work items are kept small, so that a large batch of callers is spread over all
+    /// processors.</summary>
     private const int WorkItemLength = 64;
 
     /// <summary>Maximum number of work items to keep for reuse.</summary>

@@ -2,8 +2,8 @@ using System.Diagnostics;
 
 namespace RaftStore.Node.Waiters;
 
-/// <summary>The spans of one sampled request on this node. The request is in one stage at a time, and each stage is a span under <paramref name="parent"/>.
-/// Event loop only.</summary>
+/// <summary>The spans of one sampled request on this node. A request passes through consecutive stages, and each stage gets a child span of
+/// <paramref name="parent"/>. Event loop only.</summary>
 /// <param name="node">This node's name; null if it is not a member yet.</param>
 internal sealed class RequestTrace(ActivitySource source, ActivityContext parent, string? node)
 {
@@ -13,8 +13,8 @@ internal sealed class RequestTrace(ActivitySource source, ActivityContext parent
     /// <summary>A follower waits for the leader's response to a write.</summary>
     public const string Forward = "raft.forward";
 
-    /// <summary>The leader writes the entry to its own disk. The disk write is not a stage of the request: it overlaps <see cref="Quorum"/>, and may outlast
-    /// the request.</summary>
+    /// <summary>The leader writes the entry to its own disk. Unlike the other spans, the span of the disk write runs in parallel with <see cref="Quorum"/>, and
+    /// may end after the request.</summary>
     public const string Log = "raft.log";
 
     /// <summary>The leader waits until a majority has the entry on disk.</summary>

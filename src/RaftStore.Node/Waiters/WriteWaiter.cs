@@ -38,14 +38,14 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
 
     public WriteStage Stage { get; set; }
 
-    /// <summary>The lookup key, which depends on the stage: the entry's index (proposed), the request's id (forwarded), or the index to wait for
-    /// (committed).</summary>
+    /// <summary>The key under which the write is looked up. The key is the log index for a proposed write, the request id for a forwarded write, and the index
+    /// to wait for once the write is committed.</summary>
     public long Key { get; set; }
 
-    /// <summary>The term of the write's entry. The term is valid only while the write is proposed or forwarded.</summary>
+    /// <summary>The term of the write's entry. This property is meaningful only for a write in the proposed or the forwarded stage.</summary>
     public long Term { get; set; }
 
-    /// <summary>The node to which the write was forwarded. The value is valid only while the write is forwarded.</summary>
+    /// <summary>The node to which the write was forwarded. This property is meaningful only for a write in the forwarded stage.</summary>
     public NodeId ForwardedTo { get; set; }
 
     /// <summary>When the write was forwarded, in milliseconds on the event loop's clock.</summary>

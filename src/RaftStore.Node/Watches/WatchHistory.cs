@@ -46,7 +46,7 @@ public static class WatchHistory
                 }
             }
 
-            // If the first message does not fit, scan it to the end anyway, to report how many bytes it needs.
+            // If even the first message exceeds maxBytes, keep scanning its changes, so that the caller learns the message's full size.
             return doneBytes + messageBytes <= maxBytes || into.Count == 0;
         });
 

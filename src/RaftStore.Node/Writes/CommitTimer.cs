@@ -3,7 +3,7 @@ namespace RaftStore.Node.Writes;
 /// <summary>Measures how long a leader's proposals take to commit. Event loop only.</summary>
 internal sealed class CommitTimer(RaftNode core, INodeObserver observer, Func<long> microseconds)
 {
-    // The limit on unapplied entries also bounds this queue.
+    // This queue needs no size limit, because the leader already limits its unapplied entries.
     private readonly Queue<(EntryId Last, long ProposedUs)> _pending = new();
 
     /// <summary>Starts timing a proposal that ends with the entry <paramref name="last"/>.</summary>

@@ -10,19 +10,22 @@ internal enum DeduplicationResult
     MaybeDuplicate,
 }
 
-/// <summary>Accepts each forwarded command at most once, even if the transport delivers it twice. Each command names the term in which the receiver must be the
-/// leader. The node remembers the commands of its last few terms as leader, but not across restarts. A command for a term that the node does not remember gets
-/// no response. The node cannot refuse the command, because the command may already have been applied. Event loop only.</summary>
+/// <summary>Accepts each forwarded command at most once, even if the transport delivers it twice. A forwarded command carries a term, and only the leader of
+/// that term accepts the command. The node remembers the commands of its last few terms as leader, but not across restarts. A command for a term that the node
+/// does not remember gets no response. Refusing a possible duplicate would be wrong, because the original may have been applied. Event loop only.</summary>
 internal sealed class ForwardDeduplicator
 {
-    /// <summary>How many recent ids to remember per sender. The window is far larger than any reordering in transit.</summary>
+    /// <summary>How many recent ids to remember per sender. Commands may arrive out of order, but by far fewer ids than this.</summary>
     private const int WindowIds = 1 << 16;
 
-    /// <summary>How many terms as leader to keep command ids for. A command for an older term gets no response and times out.</summary>
+    /// <summary>A node remembers command ids for this many of its most recent terms as leader. A command for a forgotten term gets no response and times
+    /// out.</summary>
     private const int MaxTerms = 4;
 
-    /// <summary>The maximum number of senders to remember across all terms. A restarted member counts as a new sender. Each sender takes 8 KiB.</summary>
-    /// <remarks>The sender that has been idle for longest is forgotten first. A sender that waits for a response keeps asking, so it is never idle.</remarks>
+    /// <summary>The maximum number of senders to remember across all terms. A restarted member counts as a new sender. Remembering one sender takes 8 KiB of
+    /// memory.</summary>
+    /// <remarks>The sender that has been idle for longest is forgotten first. A sender with a pending write does not become idle, because it keeps querying for
+    /// the response.</remarks>
     public const int MaxSenders = 128;
 
     private readonly List<long> _terms = [];
@@ -48,7 +51,7 @@ internal sealed class ForwardDeduplicator
         _terms.Add(term);
     }
 
-    /// <summary>True if this node has led the term since it started, and still remembers that term's commands.</summary>
+    /// <summary>True if this node still remembers the commands that it received as the leader of the given term.</summary>
     public bool Remembers(long term) => _terms.Contains(term);
 
     /// <summary>Checks a command and remembers it.</summary>
@@ -84,7 +87,7 @@ internal sealed class ForwardDeduplicator
         return sender;
     }
 
-    /// <summary>A bitmap of the recent request ids from one member. A restarted member gets a new bitmap.</summary>
+    /// <summary>A bitmap of the recent request ids from one member. After a member restarts, its request ids are tracked in a new bitmap.</summary>
     private sealed class SeenRequestIdWindow(long term, NodeId from, ulong run)
     {
         private readonly ulong[] _seen = new ulong[WindowIds / 64];

@@ -9,8 +9,8 @@ namespace RaftStore.Node.Writes;
 /// asks for it again. Event loop only.</summary>
 internal sealed class ForwardResponder(LoopContext context)
 {
-    /// <summary>The maximum bytes to encode in one iteration. Small requests can produce gigabytes of results. Encoding all results at once would delay
-    /// heartbeats and overflow the send queue.</summary>
+    /// <summary>The maximum bytes to encode in one iteration. Even small forwarded commands can have results that add up to gigabytes. Encoding all results at
+    /// once would delay heartbeats and overflow the send queue.</summary>
     private const int MaxBytesPerIteration = 64 << 20;
 
     private readonly List<PeerResponseBatch> _peers = [];

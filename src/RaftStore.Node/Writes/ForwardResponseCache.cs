@@ -6,8 +6,8 @@ namespace RaftStore.Node.Writes;
 /// <summary>Caches the latest responses to one member's forwarded writes, so that lost responses can be resent. Event loop only.</summary>
 internal sealed class ForwardResponseCache
 {
-    /// <summary>How many responses are kept. A member's ids are consecutive, so a response is evicted after this many newer responses. At 10,000 writes per
-    /// second, a response stays cached for 0.4 s. A member asks for a missing response after half that time.</summary>
+    /// <summary>How many responses are kept. A member numbers its writes consecutively, so the cache holds the responses to its latest 4,096 writes. At 10,000
+    /// writes per second, a response stays cached for 0.4 s. By default, a member asks for a missing response after 0.2 s.</summary>
     public const int MaxResponses = 4096;
 
     /// <summary>The size limit for a cached response. A longer response, such as one with a key's previous value, is not cached. If an uncached response is

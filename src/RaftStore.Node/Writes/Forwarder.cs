@@ -62,7 +62,7 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
             {
                 if (IsOverdue(write))
                 {
-                    // Query again at once, because one query may not have covered all lost responses.
+                    // Send the next query at once: more responses may be lost than the last query could list.
                     _nextQueryMs = context.NowMs;
                 }
 
@@ -85,7 +85,7 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         write.RecordsOrigin = false;
         if (context.Divergence is null)
         {
-            // A quarantined node may compute a wrong result, so it waits for the leader's response instead.
+            // Use the local result only if this node is not quarantined. A quarantined node may compute a wrong result, so it waits for the leader's response.
             _pending.Remove(write);
             Commit(write, result.LimitTo(KvResult.MaxBytes), entry.Id.Index);
         }
@@ -101,7 +101,8 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
     }
 
-    /// <summary>Stops expecting the pending writes to appear in the log, because an installed snapshot may have replaced their entries.</summary>
+    /// <summary>Stops looking for the pending writes in the log. An installed snapshot may cover the entries of forwarded writes, so this node may never apply
+    /// those entries.</summary>
     public void SnapshotInstalled()
     {
         for (WriteWaiter? write = _pending.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
@@ -190,8 +191,8 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
     }
 
-    // A former leader that does not respond is hung or partitioned, so outcomes can only come from the log. Fail a write early if its outcome cannot be learned
-    // from the log, or if there has been no leader for too long.
+    // If a former leader is hung or partitioned, only the log can show what happened to the writes forwarded to it. Fail a write early if its outcome cannot be
+    // learned from the log, or if there has been no leader for too long.
     private void GiveUpFormerLeaders()
     {
         if (context.NowMs - _followedSinceMs < (long)LateHeartbeats * context.Options.Raft.HeartbeatIntervalMs)

@@ -16,14 +16,14 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
 
     public int Count => _inLog.Count + _applied.Count;
 
-    /// <summary>Adds a proposed write. The write's entry is identified by the given index and the write's term.</summary>
+    /// <summary>Adds a proposed write. The given index and <see cref="WriteWaiter.Term"/> together identify the write's log entry.</summary>
     public void Add(long index, WriteWaiter write)
     {
         write.Stage = WriteStage.Proposed;
         _inLog.Add(index, write);
     }
 
-    /// <summary>Records an applied entry. The writes at the entry's index are completed later, in <see cref="StatePublished"/>.</summary>
+    /// <summary>Records an applied entry. The writes that wait for this entry are completed later, when <see cref="StatePublished"/> is called.</summary>
     public void EntryApplied(EntryId entry, in KvResult result)
     {
         if (_inLog.Count == 0)
@@ -40,8 +40,8 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
         }
     }
 
-    /// <summary>Called when the first entry of <paramref name="term"/> is applied. Ends the writes of earlier terms: their entries can no longer commit, even
-    /// those at higher indexes.</summary>
+    /// <summary>Called when the first entry of <paramref name="term"/> is applied. Ends the pending writes of earlier terms, because their entries can no
+    /// longer commit at any index.</summary>
     public void TermBegan(long term)
     {
         while (_inLog.First is WriteWaiter write && write.Term < term)
@@ -72,8 +72,8 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
         _applied.Clear();
     }
 
-    /// <summary>Handles a snapshot that replaced the log up to <paramref name="index"/>. The outcome of the pending writes up to that index is
-    /// unknown.</summary>
+    /// <summary>Handles a snapshot that replaced the log up to <paramref name="index"/>. Pending writes whose entries the snapshot replaced end with an unknown
+    /// outcome.</summary>
     public void SnapshotInstalled(long index)
     {
         StatePublished();
@@ -116,7 +116,7 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
             return new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NoLeader, default);
         }
 
-        // If this node is quarantined, the write is applied, but the result here may differ from the other members' results.
+        // A quarantined node reports the outcome as unknown: the write was applied, but this node may have computed a wrong result.
         return context.Divergence is null
             ? new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result.LimitTo(KvResult.MaxBytes))
             : new WriteOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default);

@@ -14,8 +14,8 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
     /// <summary>Starts a new proposal.</summary>
     public void Begin()
     {
-        // Entries can commit and be applied before this node has written them, so limit pending log writes as well as unapplied bytes. PendingBytes is halved
-        // because it counts each large record at twice its length.
+        // Limit the bytes waiting for the disk as well as the bytes waiting to be applied. A leader with a slow disk can apply an entry before it has written
+        // the entry. PendingBytes counts every large log record twice, so divide it by two.
         _bytesLeft = context.Options.Raft.MaxUnappliedBytes - Math.Max(context.Core.UnappliedBytes, log.PendingBytes / 2);
         _logCost = 0;
         _isFirst = true;
@@ -49,8 +49,8 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
 
         if (neverFits || (!freesSpace && !(log.HasSpace && context.Core.HasCapacityOnMajority)))
         {
-            // A leader with a full disk transfers leadership if a majority has capacity. Refuse a forwarded write as Overloaded, because NoLeader would make
-            // its sender retry too soon.
+            // A leader with a full disk transfers leadership if a majority has capacity. Refuse a forwarded write with the reason Overloaded, because the
+            // follower would retry too soon after NoLeader.
             bool transfersLeadership = !freesSpace && !log.HasSpace && context.Core.HasCapacityOnMajority
                 && !context.Core.Configuration.IsSoleVoter(context.Self);
             return !transfersLeadership ? RefusalReason.DiskFull : write.IsLocal ? RefusalReason.NoLeader : RefusalReason.Overloaded;

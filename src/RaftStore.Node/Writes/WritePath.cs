@@ -154,7 +154,7 @@ internal sealed class WritePath : LoopComponent
     {
         if (entry.Id.Term > _appliedTerm)
         {
-            // Terms never decrease within a log, so the unapplied writes of earlier terms will never be applied.
+            // Terms never decrease within a log. Once an entry of a new term is applied, no write of an earlier term can follow.
             _appliedTerm = entry.Id.Term;
             _proposed.TermBegan(_appliedTerm);
             _forwarder.TermBegan(_appliedTerm);
@@ -355,7 +355,7 @@ internal sealed class WritePath : LoopComponent
             return;
         }
 
-        // If the outcome is unknown, the remote caller has already timed out, or will fail the write when the connection is lost.
+        // When the outcome is unknown, the forwarding member has already timed out, or will give up on the write when it loses the connection.
         _responder.Add(write.Origin, write.OriginId, ForwardHandler.OutcomeOf(outcome), outcome.Result);
         write.Reset();
     }

@@ -5,13 +5,14 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Follows sampled writes through the log, and finds out whether the leader accepts their trace contexts. Event loop only.</summary>
+/// <summary>Records spans for sampled writes as they become durable and commit. On a follower, also asks whether the leader accepts trace contexts. Event loop
+/// only.</summary>
 internal sealed class WriteTracer(LoopContext context, PeerRpc rpc)
 {
     /// <summary>How often a follower asks again if the leader does not accept trace contexts. The leader may turn tracing on later.</summary>
     private const int AskIntervalMs = 1000;
 
-    // The limit on unapplied entries also bounds these queues.
+    // These queues need no size limit, because the leader already limits its unapplied entries.
     private readonly Queue<(EntryId Entry, Activity Span)> _unsynced = new();
     private readonly Queue<(EntryId Entry, Activity Span, RequestTrace Trace)> _uncommitted = new();
     private (NodeId Leader, long Term)? _accepting;

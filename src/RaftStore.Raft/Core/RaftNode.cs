@@ -167,7 +167,7 @@ public sealed partial class RaftNode
     public EntryBatch? NextToApply(long afterIndex) => _state.NextToApply(afterIndex);
 
     /// <summary>Call this once the batches up to the given index are applied and visible to readers.</summary>
-    /// <exception cref="RaftInvariantException">The index is not the end of a committed batch, or was already applied.</exception>
+    /// <exception cref="RaftInvariantException">The given index was already applied, or is not the last index of a committed batch.</exception>
     public void Applied(long index) => _state.ApplyTo(index, _role is Leader leader ? leader.ReplicatedIndex : index);
 
     /// <summary>Call this once the disk has made the given persist request durable. Requests finish in order, so a token also covers all earlier
@@ -179,19 +179,19 @@ public sealed partial class RaftNode
         Become(_role.Persisted());
     }
 
-    /// <summary>Whether this node has log space and memory left. A leader without capacity transfers leadership to a voter with capacity. A follower without
-    /// capacity lets other nodes campaign first.</summary>
+    /// <summary>Whether this node has log space and memory left. A leader that is short of log space or memory transfers leadership to a voter that has both. A
+    /// follower that is short of log space or memory lets other nodes campaign first.</summary>
     public Capacity Capacity { get => _state.Capacity; set => _state.Capacity = value; }
 
-    /// <summary>Whether this node measures round trips to the other voters. Enable the measurements once every member supports <see cref="RoundTripProbe"/>.
-    /// Without the measurements, latency and leader priority never trigger a leadership transfer.</summary>
+    /// <summary>Whether this node measures round trips to the other voters. Enable round-trip measurements only once every member supports
+    /// <see cref="RoundTripProbe"/>. Without round-trip measurements, latency and leader priority never trigger a leadership transfer.</summary>
     public bool MeasuresRoundTrips { get => _state.RoundTrips.IsEnabled; set => _state.RoundTrips.IsEnabled = value; }
 
     /// <summary>Call this when the process is about to stop. A stopping node reports itself as unhealthy, so leadership transfers prefer other
     /// voters.</summary>
     public void Drain() => _state.IsDraining = true;
 
-    /// <summary>Why this node last stopped leading. The value has no meaning while this node is the leader.</summary>
+    /// <summary>Why this node last stopped leading. Ignore the step-down reason while this node is the leader.</summary>
     public StepDownReason StepDownReason => _state.StepDownReason;
 
     /// <summary>False if too few voters have log space. Without log space on a majority, this leader's proposals might never commit.</summary>
@@ -227,7 +227,7 @@ public sealed partial class RaftNode
         Become(_role.Kind == RaftRole.Follower ? _role : new Follower(_state));
     }
 
-    /// <summary>Call this when the state machine is repaired. The node may campaign and lead again.</summary>
+    /// <summary>Call this when the state machine is repaired. After this call, the node may campaign and lead again.</summary>
     public void AllowLeading() => _state.MayLead = true;
 
     /// <summary>While true, <see cref="NextToApply"/> returns nothing. The node keeps voting and replicating while it fetches a snapshot to replace its
@@ -324,7 +324,7 @@ public sealed partial class RaftNode
     }
 
     // Figure 2, rules for all servers: a higher term makes every node a follower. The election timer is not reset; otherwise a candidate that cannot win would
-    // delay other campaigns. Only a leader that steps down resets its election timer, because the timer was not running.
+    // delay other campaigns. A leader that steps down does reset its election timer, because the timer does not run on a leader.
     private void EnterTerm(long term)
     {
         if (_role.Kind == RaftRole.Leader)

@@ -24,7 +24,7 @@ public sealed partial class RaftNode
     public bool IsInContactWithLeader => _role.IsInContactWithLeader;
 
     /// <summary>True if a new leader is expected at any moment, because a failover or a leadership transfer began less than the minimum election timeout ago.
-    /// The value stays false if the old leader merely timed out.</summary>
+    /// An ordinary election timeout does not set this property.</summary>
     public bool ExpectsLeader => _state.NowMs < _successorDueMs;
 
     /// <summary>True if this node leads and has applied its term's no-op.</summary>
@@ -39,7 +39,8 @@ public sealed partial class RaftNode
     /// <summary>The index of the entry that contains <see cref="Configuration"/>.</summary>
     public long ConfigurationIndex => _state.ConfigurationIndex;
 
-    /// <summary>The configuration at the last applied entry, which a snapshot would record. This configuration is committed, so it never reverts.</summary>
+    /// <summary>The configuration at the last applied entry, which a snapshot would record. An applied configuration is committed, so it is never rolled
+    /// back.</summary>
     public Configuration AppliedConfiguration => _state.ConfigurationAt(AppliedIndex);
 
     /// <summary>The target of this leader's leadership transfer; <see cref="NodeId.None"/> if there is none.</summary>
@@ -89,7 +90,7 @@ public sealed partial class RaftNode
     /// <summary>The replication progress of each follower, ordered by id; empty unless this node leads.</summary>
     internal ReadOnlySpan<Progress> Followers => _role is Leader leader ? leader.Followers : [];
 
-    /// <summary>The number of reads waiting for a confirmation here.</summary>
+    /// <summary>The number of reads on this node that are waiting for their read index to be confirmed.</summary>
     internal int ReadsWaiting => _role.ReadsWaiting;
 
     /// <summary>How many times entries were removed from the log, because of a conflict or a snapshot.</summary>
@@ -98,8 +99,8 @@ public sealed partial class RaftNode
     /// <summary>What the leader knows about each member; empty on other nodes. Each call builds a new list.</summary>
     public IReadOnlyList<MemberProgress> Progress => _role is Leader leader ? leader.DescribeProgress() : [];
 
-    /// <summary>The maximum age of the applied state at <paramref name="nowMs"/>, in milliseconds; -1 if this node has never been in contact with a
-    /// leader.</summary>
+    /// <summary>An upper bound on how stale the applied state is at <paramref name="nowMs"/>, in milliseconds. Returns -1 if this node has never been in
+    /// contact with a leader.</summary>
     public long StalenessMs(long nowMs)
     {
         if (_role is Leader leader && leader.QuorumAgeMs(nowMs) is >= 0 and long quorumAgeMs)

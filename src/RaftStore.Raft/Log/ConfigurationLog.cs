@@ -89,7 +89,8 @@ internal sealed class ConfigurationLog
         }
     }
 
-    /// <summary>Records that a snapshot replaced the log up to <paramref name="index"/>, or replaced the whole log.</summary>
+    /// <summary>Records that a snapshot was installed at <paramref name="index"/>. Configurations after the snapshot are kept only if
+    /// <paramref name="keepsSuffix"/> is true.</summary>
     public void Installed(long index, Configuration configuration, bool keepsSuffix)
     {
         _entries.RemoveAll(entry => entry.Index <= index || !keepsSuffix);

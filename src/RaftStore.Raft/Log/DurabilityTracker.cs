@@ -1,7 +1,7 @@
 namespace RaftStore.Raft.Log;
 
 /// <summary>Tracks which part of the log is on disk. The disk reports which request it has finished. Entries may be truncated and replaced while a request is
-/// in progress. A request that wrote the old entries must not mark their replacements as durable (an ABA problem).</summary>
+/// in progress. When a write of truncated entries completes, the new entries at the same indexes must not count as durable (an ABA problem).</summary>
 /// <remarks>Invariants: <see cref="DurableIndex"/> decreases only in <see cref="Truncated"/>. An outstanding request does not cover entries that were truncated
 /// after the request was made.</remarks>
 internal sealed class DurabilityTracker(long durableIndex)
@@ -20,7 +20,7 @@ internal sealed class DurabilityTracker(long durableIndex)
     /// <summary>The next request's token.</summary>
     public PersistToken NextToken => new(_lastToken + 1);
 
-    /// <summary>True if the newest hard state given to the disk is durable.</summary>
+    /// <summary>True if the most recently written term and vote are durable.</summary>
     public bool IsHardStateDurable => _lastCompleted >= HardStateToken.Value;
 
     /// <summary>When the current wait for the disk began, in monotonic milliseconds; -1 if no request is outstanding.</summary>

@@ -58,7 +58,8 @@ public readonly ref struct Entry(EntryId id, EntryKind kind, ReadOnlySpan<byte> 
 /// 32  i64  cluster time in milliseconds, at least 0
 /// 40  the entries, each:  u32 payload length | u8 kind | payload
 /// </code>
-/// Kind 3 is a command with an <see cref="EntryOrigin"/>. The payload of kind 3 is: u32 node id, at least 1 | u64 id | the command.
+/// Kind 3 is a command with an <see cref="EntryOrigin"/>. The payload of a kind 3 entry is the origin's node id (u32, at least 1), then the request id (u64),
+/// then the command.
 /// </remarks>
 public sealed class EntryBatch
 {
@@ -68,17 +69,17 @@ public sealed class EntryBatch
     /// <summary>Bytes before each entry's payload.</summary>
     public const int EntryHeaderBytes = 5;
 
-    /// <summary>The largest accepted batch: the largest value that can be configured (16 MiB), plus a key and the command's frame. A decoder rejects a longer
-    /// batch before it allocates anything.</summary>
+    /// <summary>The maximum length of a batch. A batch must be able to hold a 16 MiB value (the highest configurable limit), its key and the rest of the
+    /// command. A decoder rejects a longer batch before it allocates anything.</summary>
     public const int MaxLengthBytes = (16 << 20) + (64 << 10);
 
-    /// <summary>The maximum size of a batch that a leader builds; a larger entry gets its own batch. Syncing a batch of this size costs no more than syncing a
+    /// <summary>The maximum size of a batch that a leader builds; a larger entry gets its own batch. Syncing 256 KiB to disk takes no longer than syncing a
     /// small write.</summary>
     public const int SealBytes = 256 << 10;
 
     private const ushort Format = 1;
 
-    /// <summary>The kind of a command with an origin, used only in the encoding. An entry of this kind is decoded as an
+    /// <summary>The kind byte that marks an encoded command as having an <see cref="EntryOrigin"/>. After decoding, a command with an origin is an ordinary
     /// <see cref="EntryKind.Command"/>.</summary>
     private const EntryKind CommandWithOrigin = (EntryKind)3;
 
@@ -126,10 +127,10 @@ public sealed class EntryBatch
     /// <summary>The encoded length, including the header.</summary>
     public int LengthBytes => Bytes.Length;
 
-    /// <summary>Seals entries of one kind into a batch; the payloads are copied.</summary>
+    /// <summary>Encodes entries of one kind as an immutable batch, copying their payloads.</summary>
     /// <param name="first">The index of the first entry, and the term of all entries.</param>
     /// <param name="clusterTimeMs">Cluster time in milliseconds.</param>
-    /// <param name="kind">The kind of every entry.</param>
+    /// <param name="kind">The <see cref="EntryKind"/> that all entries in the batch share.</param>
     /// <param name="payloads">The payloads; at least one.</param>
     /// <param name="maxBytes">The maximum batch size. The batch takes as many payloads as fit, but at least one; see <see cref="Count"/>.</param>
     /// <param name="origins">For commands: the origin of each payload, or empty.</param>
@@ -206,7 +207,7 @@ public sealed class EntryBatch
     /// <summary>Validates a batch like <see cref="TryDecode"/>, but copies the batch only if the caller needs it.</summary>
     /// <param name="wantedAfter">The batch is copied only if it ends after this index.</param>
     /// <param name="range">The range of the batch's entries, if the batch is valid.</param>
-    /// <param name="batch">The copy; null if the batch was skipped or is invalid.</param>
+    /// <param name="batch">A copy of the batch; null if the batch is invalid or the caller does not need it.</param>
     /// <returns>False if the bytes are not a valid batch.</returns>
     public static bool TryCopy(ReadOnlySpan<byte> bytes, long wantedAfter, out EntryRange range, out EntryBatch? batch)
     {

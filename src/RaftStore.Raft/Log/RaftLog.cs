@@ -1,14 +1,14 @@
 namespace RaftStore.Raft.Log;
 
-/// <summary>The in-memory part of the log. Memory holds all entries that are not yet applied or not yet durable, plus a window of older batches for lagging
-/// followers. Entries are stored in sealed batches.</summary>
+/// <summary>The in-memory part of the log. An entry stays in memory until it is both applied and durable. Some older entries are also kept for lagging
+/// followers. Entries are stored in immutable batches.</summary>
 /// <remarks> Invariants: the batches are contiguous from <see cref="Base"/> onwards, their terms and cluster times never decrease, <see cref="Base"/> ≤ applied
 /// ≤ last, and applied is the end of a batch. An applied batch is never truncated. A batch is evicted only once it is applied and durable.
 /// </remarks>
 internal sealed class RaftLog
 {
-    /// <summary>Entries that every follower already has are kept in case the leader changes. These fully replicated entries may use 1/32 of the catch-up
-    /// window, which is the memory reserved for lagging followers.</summary>
+    /// <summary>Entries that every follower already has are kept in case the leader changes. Fully replicated entries may use 1/32 of the memory that is
+    /// reserved for lagging followers.</summary>
     private const int ReplicatedDivisor = 32;
 
     private readonly long _catchUpBytes;
@@ -77,7 +77,7 @@ internal sealed class RaftLog
         return low;
     }
 
-    /// <summary>The term of the entry at <paramref name="index"/>; -1 if it is neither in memory nor <see cref="Base"/>.</summary>
+    /// <summary>The term of the entry at <paramref name="index"/>; -1 if the index is before <see cref="Base"/> or after the last entry.</summary>
     public long TermAt(long index)
     {
         if (index <= Base.Index)
@@ -94,14 +94,14 @@ internal sealed class RaftLog
         return this[0].Term == Last.Term ? Last.Term : this[PositionOf(index)].Term;
     }
 
-    /// <summary>True if this log holds the given entry as the end of a batch, or as <see cref="Base"/>.</summary>
+    /// <summary>True if the given entry is <see cref="Base"/>, or is the last entry of a batch in this log.</summary>
     public bool HoldsBoundary(EntryId entry) => entry.Index >= Base.Index && LastBoundary(entry.Index, entry.Term) == entry;
 
-    /// <summary>Finds the last batch that ends at or below the given index and term. Returns the batch's last entry, or null if the batch is no longer in
-    /// memory.</summary>
+    /// <summary>Finds the last batch whose final entry has neither a higher index nor a higher term than the arguments. Returns the batch's last entry, or null
+    /// if the batch is no longer in memory.</summary>
     public EntryId? LastBoundary(long index, long term)
     {
-        // Indexes and terms never decrease along the log, so the matching batches form a prefix.
+        // A binary search works because indexes and terms never decrease along the log.
         int low = 0;
         int high = Count;
         while (low < high)
@@ -176,10 +176,11 @@ internal sealed class RaftLog
         Invariant.Check(AppliedIndex == index, $"cannot apply up to {index}: the batch ends in {AppliedIndex}");
     }
 
-    /// <summary>Evicts the oldest applied batches beyond the catch-up window. Only durable batches are evicted, so they can be reread from disk.</summary>
+    /// <summary>Evicts the oldest applied batches until the rest fit in the memory reserved for lagging followers. Only durable batches are evicted, so they
+    /// can be reread from disk.</summary>
     /// <param name="durableIndex">The last entry in the log on disk.</param>
-    /// <param name="replicatedIndex">Every follower has the entries up to this index. Fully replicated entries are evicted early to keep the heap small.
-    /// Batches that survive young-generation garbage collections grow the heap by several times their size.</param>
+    /// <param name="replicatedIndex">The highest index that every follower has replicated. Fully replicated entries are evicted early to keep the heap small.
+    /// A batch that lives long enough to reach an older GC generation adds several times its size to the heap.</param>
     public void Evict(long durableIndex, long replicatedIndex = 0)
     {
         long last = Math.Min(AppliedIndex, durableIndex);

@@ -8,7 +8,7 @@ namespace RaftStore.Raft.Membership;
 /// <see cref="VoterIds"/> and a majority of <see cref="OutgoingIds"/>, the voters before the change. </remarks>
 public sealed class Configuration
 {
-    /// <summary>The maximum number of read replicas. Each replica adds six threads on every voter, and one send per batch on the leader.</summary>
+    /// <summary>The maximum number of read replicas. Each read replica costs every voter six threads, and makes the leader send each batch once more.</summary>
     public const int MaxReadReplicas = 64;
 
     private readonly ImmutableArray<NodeId> _ids;
@@ -24,7 +24,7 @@ public sealed class Configuration
     /// <param name="voters">The voters of this configuration.</param>
     /// <param name="outgoing">In a joint configuration: all old voters, including those that stay. Otherwise empty.</param>
     /// <param name="learners">The members that receive the log but do not vote.</param>
-    /// <param name="nextId">The id for the next member. If this id is too low, the highest id in use plus one is used instead.</param>
+    /// <param name="nextId">The id for the next member. If necessary, the next id is raised to one more than the highest member id.</param>
     /// <exception cref="ArgumentException">There is no voter, an id is 0, two different members have the same id, or a name occurs twice.</exception>
     public Configuration(IReadOnlyCollection<Member> voters, IReadOnlyCollection<Member> outgoing, IReadOnlyCollection<Member> learners, NodeId nextId)
     {
@@ -102,7 +102,7 @@ public sealed class Configuration
     internal Configuration With(Member member) => Map(old => old.Id == member.Id ? member : old);
 
     /// <summary>Starts a change of voters (thesis §4.3, C_old,new). During the change, decisions need a majority of the old voters and a majority of the new
-    /// voters. An old voter that is missing from <paramref name="voters"/> still counts toward the old majority until <see cref="Leave"/> is called.</summary>
+    /// voters. A voter that is being removed still counts toward the old majority until <see cref="Leave"/> ends the change.</summary>
     internal Configuration Enter(IReadOnlyCollection<NodeId> voters)
     {
         Invariant.Check(!IsJoint, $"a change to {voters.Count} voters cannot begin during another change");
@@ -145,7 +145,7 @@ public sealed class Configuration
             throw new ArgumentException("A read replica cannot be a voter.");
         }
 
-        // Leaving members are not checked, because a replacement may have the same name.
+        // Skip the voters that are being removed, because a new member may have the same name as the voter it replaces.
         Member[] byName = [.. Voters.Concat(Learners).OrderBy(member => member.Name, StringComparer.Ordinal).ThenBy(member => member.Id)];
         for (int position = 1; position < byName.Length; position++)
         {

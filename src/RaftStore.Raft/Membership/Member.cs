@@ -14,7 +14,7 @@ public sealed record Member(NodeId Id, string Name, string PeerAddress, string C
     /// <summary>If true, the leader promotes this learner to a voter once it has caught up. Ignored for voters.</summary>
     public bool AutoPromote { get; init; }
 
-    /// <summary>For a learner: the voter that it replaces. The replaced voter leaves in the same change that promotes the learner.</summary>
+    /// <summary>The voter that this learner replaces. A single membership change both promotes the learner and removes the replaced voter.</summary>
     public NodeId Replaces { get; init; }
 
     /// <summary>The failure domain that the member runs in (<c>--zone</c>); empty if it has none.</summary>

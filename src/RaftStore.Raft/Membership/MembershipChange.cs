@@ -50,7 +50,8 @@ public sealed record MemberUpdate(NodeId Id, string? PeerAddress, string? Client
     /// <summary>The new leader priority.</summary>
     public int? LeaderPriority { get; init; }
 
-    /// <summary>True to make a learner a read replica; false changes nothing. Not allowed for a voter, or for a learner that will replace a voter.</summary>
+    /// <summary>True to make a learner a read replica; false changes nothing. A voter cannot become a read replica, and neither can a learner that will replace
+    /// a voter.</summary>
     public bool MakesReadReplica { get; init; }
 
     /// <inheritdoc/>

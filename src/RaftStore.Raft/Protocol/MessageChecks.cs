@@ -2,8 +2,8 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Raft.Protocol;
 
-/// <summary>Checks whether an honest member could have sent a message. Peers may have bugs, so a message that fails these checks is dropped and counted. As a
-/// result, the core never computes with numbers that could overflow.</summary>
+/// <summary>Checks whether an honest member could have sent a message. Peers may have bugs, so a message that fails these checks is dropped and counted. The
+/// checks also keep numbers that could overflow away from the Raft core.</summary>
 internal static class MessageChecks
 {
     /// <summary>Terms, indexes and times above this are invalid. The limit ensures that adding two valid numbers cannot overflow.</summary>

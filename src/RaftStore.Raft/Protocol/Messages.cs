@@ -50,8 +50,8 @@ public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bo
 /// <param name="EchoedStampMs">The timestamp from the receiver's last heartbeat response, on the receiver's monotonic clock; -1 for none.</param>
 /// <param name="QuorumAgeMs">How long ago the leader last had contact with a quorum, measured when the heartbeat was sent.</param>
 /// <param name="CommitAtEcho">The leader's commit index, not capped at the receiver's match index. The receiver commits up to this index, or up to the last
-/// entry known to match the leader's log if that is lower. Once the receiver has applied this index, the maximum age of its state is: the current time −
-/// <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/>.</param>
+/// entry known to match the leader's log if that is lower. Once the receiver has applied this commit index, the receiver's state is stale by at most: the
+/// current time − <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/>.</param>
 public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCommit, long ReadRound, long EchoedStampMs, long QuorumAgeMs, long CommitAtEcho)
     : Message(From, To, Term)
 {
@@ -63,8 +63,8 @@ public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCom
 /// <summary>The response to <see cref="Heartbeat"/>.</summary>
 /// <param name="ReadRound">The round of the acknowledged heartbeat.</param>
 /// <param name="StampMs">The sender's monotonic time when it responded; the leader only echoes this value.</param>
-/// <param name="AppliedIndex">The sender's applied index. The leader shows this index in its status, and uses it to detect that the follower no longer needs a
-/// snapshot. The leader does not use a follower's applied index to advance the commit index.</param>
+/// <param name="AppliedIndex">The sender's applied index. The leader shows each follower's applied index in its status. The applied index also tells the leader
+/// when the follower no longer needs a snapshot. The leader does not use a follower's applied index to advance the commit index.</param>
 public sealed record HeartbeatResponse(NodeId From, NodeId To, long Term, long ReadRound, long StampMs, long AppliedIndex) : Message(From, To, Term)
 {
     /// <summary>Whether the sender has log space and memory left.</summary>

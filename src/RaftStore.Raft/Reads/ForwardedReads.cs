@@ -44,8 +44,8 @@ internal sealed class ForwardedReads(CoreState state)
         }
     }
 
-    /// <summary>Fails reads that have waited for half the minimum election timeout. The request or the response is assumed lost, and the caller retries with a
-    /// new id. A working leader responds within one round trip.</summary>
+    /// <summary>Fails reads that have waited for half the minimum election timeout. The ReadIndex request or its response was probably lost, so the caller
+    /// retries the read with a new id. A working leader responds within one round trip.</summary>
     public void FailOverdue()
     {
         int overdue = 0;

@@ -23,7 +23,7 @@ internal sealed class ReadIndexQueue(int maxReads)
     public bool WantsRound => _waiting.Count > 0 && _inRound.Count == 0;
 
     /// <summary>Adds a read.</summary>
-    /// <returns>False if too many are waiting.</returns>
+    /// <returns>False if too many reads are already waiting.</returns>
     public bool TryAdd(NodeId from, ReadId id)
     {
         if (Count >= maxReads)
@@ -49,7 +49,8 @@ internal sealed class ReadIndexQueue(int maxReads)
     }
 
     /// <summary>Starts the next round, and assigns <paramref name="readIndex"/> (the current commit index) to the waiting reads. The commit index may be out of
-    /// date until an entry of this term is committed, so pass null until then. If null is passed, the reads wait for a later round.</summary>
+    /// date until an entry of this term is committed, so pass null until then. If <paramref name="readIndex"/> is null, the reads wait for a later
+    /// round.</summary>
     public void StartRound(long? readIndex)
     {
         Round++;

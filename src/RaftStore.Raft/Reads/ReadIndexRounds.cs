@@ -8,7 +8,7 @@ namespace RaftStore.Raft.Reads;
 /// reads (thesis §6.4), and give the time of the last contact with a quorum.</summary>
 internal sealed class ReadIndexRounds
 {
-    /// <summary>The number of rounds whose start times are kept. A response to an older round is too old to be useful.</summary>
+    /// <summary>The number of recent heartbeat rounds whose start times are kept. Responses to earlier rounds are too stale to be useful.</summary>
     private const int RememberedRounds = 64;
 
     private readonly CoreState _state;
@@ -39,8 +39,9 @@ internal sealed class ReadIndexRounds
     public bool TryAdd(NodeId from, ReadId id) => _reads.TryAdd(from, id);
 
     /// <summary>Confirms a follower's read without a heartbeat round, if the follower and this leader form a quorum, as in a cluster of three voters.</summary>
-    /// <remarks>The ReadIndex request proves that the follower was still in this term after the read began. No newer leader could have been elected without a
-    /// vote from the follower or from this leader. This leader therefore has every write that was acknowledged before the read.</remarks>
+    /// <remarks>The ReadIndex request proves that the follower was still in this term after the read began. Any election needs a vote from that follower or
+    /// from this leader, so no newer leader existed when the read began. This leader therefore has every write that was acknowledged before the read
+    /// began.</remarks>
     public void ConfirmFollowerReads(bool hasCommittedInTerm)
     {
         while (hasCommittedInTerm && _reads.TryTakeWaiting(_isConfirmedByRequest, out LeaderConfirmedRead read))
@@ -94,7 +95,8 @@ internal sealed class ReadIndexRounds
 
         if (response.ReadRound >= follower.AcknowledgedRound)
         {
-            // Accept the reported values even if they have decreased. After a restart, a node's clock may start from zero, and its applied index may be lower.
+            // Accept the follower's timestamp and applied index even if they have decreased. After a restart, a node's clock may start from zero, and its
+            // applied index may be lower.
             follower.StampMs = response.StampMs;
             follower.AppliedIndex = response.AppliedIndex;
             follower.Inflight.ArrivedTo(response.AppliedIndex);
@@ -147,16 +149,16 @@ internal sealed class ReadIndexRounds
         }
     }
 
-    /// <summary>The start time of the newest round that a quorum acknowledged, in monotonic milliseconds; -1 if there is none yet. This node was still the
-    /// leader when that round started. The round's acknowledgements may have arrived much later.</summary>
+    /// <summary>The start time of the newest round that a quorum acknowledged, in monotonic milliseconds; -1 if there is none yet. Acknowledgements may arrive
+    /// much later, so they prove only that this node was the leader when the round started.</summary>
     public long QuorumContactMs() => _replicator.ReachedByMajority(_state.NowMs, static follower => follower.ProvenContactMs);
 
     private long ConfirmedRound() => _replicator.ReachedByMajority(_reads.Round, static follower => follower.AcknowledgedRound);
 
     private void SendHeartbeat(Progress follower, bool hasCommittedInTerm)
     {
-        // Before an entry of this term is committed, the commit index may not cover entries that an earlier leader acknowledged. A follower must not compute
-        // its staleness from an outdated commit index, so the heartbeat omits the follower's timestamp.
+        // Before an entry of this term is committed, the commit index may not cover entries that an earlier leader acknowledged. Until then, heartbeats do not
+        // echo the follower's timestamp, so the follower cannot compute its staleness from an outdated commit index.
         long contactMs = QuorumContactMs();
         bool isBound = hasCommittedInTerm && contactMs >= 0;
         follower.SentCommitIndex = _state.CommitIndex;

@@ -1,8 +1,8 @@
 namespace RaftStore.Raft.Replication;
 
-/// <summary>Measures whether a learner is keeping up (thesis §4.2.1). Each round's target is the leader's last index at the start of the round. The round ends
-/// when the learner has stored and applied that index. If the last catch-up round was shorter than an election timeout, the learner can become a voter without
-/// delaying commits.</summary>
+/// <summary>Measures whether a learner is keeping up (thesis §4.2.1). A catch-up round ends when the learner has stored and applied all entries that the leader
+/// had at the start of the round. If the last catch-up round was shorter than an election timeout, the learner can become a voter without delaying
+/// commits.</summary>
 internal sealed class CatchUpTracker(RaftOptions options, long lastIndex, long nowMs)
 {
     private long _target = lastIndex;

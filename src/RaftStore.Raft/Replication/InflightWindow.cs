@@ -4,7 +4,7 @@ namespace RaftStore.Raft.Replication;
 /// <see cref="RaftOptions.MaxInflightBytes"/> bytes, except for a single larger batch. At most <see cref="RaftOptions.MaxInflightMessages"/> messages may be in
 /// transit.</summary>
 /// <remarks>A follower whose disk hangs acknowledges nothing, but it still applies committed entries and reports its applied index. The leader keeps sending
-/// new entries to that follower until the window's byte limit is reached.</remarks>
+/// new entries to a follower with a hung disk until the unacknowledged bytes reach the limit.</remarks>
 internal sealed class InflightWindow(RaftOptions options)
 {
     private readonly Queue<(long LastIndex, long Bytes)> _unacknowledged = new();

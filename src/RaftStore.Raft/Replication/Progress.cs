@@ -32,8 +32,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>nextIndex of Figure 2: where the next message begins. In the Replicate state, this index runs ahead of the acknowledged entries.</summary>
     public long NextIndex { get; private set; } = nextIndex;
 
-    /// <summary>An upper bound on the term of the last entry where the follower's log matches. The leader uses this bound to find the last matching entry on
-    /// disk.</summary>
+    /// <summary>The highest possible term of the last entry that the follower shares with the leader. The leader uses this bound to find the last matching
+    /// entry on disk.</summary>
     public long MaxTerm => State == ProgressState.Probe ? _maxTerm : long.MaxValue;
 
     /// <summary>The last entry sent to the follower, or the PrevLog of a message without entries. An empty AppendEntries uses this entry as its
@@ -49,8 +49,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>When the follower last sent a message in this term, in monotonic milliseconds; -1 if never.</summary>
     public long LastContactMs { get; set; } = -1;
 
-    /// <summary>When the leader started the newest heartbeat round that the follower acknowledged; -1 for none. The follower was still in this term when that
-    /// round started.</summary>
+    /// <summary>The start time of the newest heartbeat round that the follower acknowledged; -1 for none. The acknowledgement proves that the follower was
+    /// still in the leader's term when the round started.</summary>
     public long ProvenContactMs { get; set; } = -1;
 
     /// <summary>The newest ReadIndex round that the follower acknowledged; 0 for none.</summary>
@@ -83,7 +83,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>True if the follower is a read replica.</summary>
     public bool IsReadReplica { get; set; }
 
-    /// <summary>How long a read replica has been silent, in milliseconds. Pauses of the leader's own process do not count.</summary>
+    /// <summary>How long a read replica has been silent, in milliseconds. Time during which the leader's own process was paused is not counted.</summary>
     public long SilentMs { get; set; }
 
     /// <summary>A learner's progress towards promotion; null for a voter.</summary>
@@ -99,7 +99,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     };
 
     /// <summary>Records that a message was sent.</summary>
-    /// <param name="last">The message's last entry, or its PrevLog if it has none.</param>
+    /// <param name="last">The last entry in the message, or the message's PrevLog if the message has no entries.</param>
     public void Sent(EntryId last, long bytes, long nowMs)
     {
         if (State == ProgressState.Probe)
@@ -168,8 +168,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         NextIndex = Math.Max(NextIndex, index + 1);
     }
 
-    /// <summary>True if the leader has not handled this rejection yet; false if the rejection is stale. <paramref name="prevLogIndex"/> identifies the rejected
-    /// request.</summary>
+    /// <summary>True if a follower's rejection is new, and false if it is stale. The rejected request is identified by
+    /// <paramref name="prevLogIndex"/>.</summary>
     public bool IsRefusalNew(long prevLogIndex) => State switch
     {
         ProgressState.Probe => _probe is var (last, _) && (prevLogIndex == NextIndex - 1 || prevLogIndex == last.Index),
@@ -187,8 +187,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Inflight.Clear();
     }
 
-    /// <summary>Starts probing after the last entry whose index and term do not exceed the given bound. The matching entry is looked up in the log on
-    /// disk.</summary>
+    /// <summary>Starts probing from the last entry whose index and term are at most those of <paramref name="highest"/>. The leader searches its log on disk
+    /// for the entry to probe from.</summary>
     public void BecomeProbeNotAfter(EntryId highest)
     {
         BecomeProbe(highest.Index + 1);
@@ -196,7 +196,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Fetched.Clear();
     }
 
-    /// <summary>Enters the Snapshot state until the follower reaches <paramref name="leastIndex"/>, where the leader's log on disk begins.</summary>
+    /// <summary>Enters the Snapshot state until the follower reaches <paramref name="leastIndex"/>, which is the start of the leader's log on disk.</summary>
     public void BecomeSnapshot(long leastIndex)
     {
         State = ProgressState.Snapshot;
@@ -235,7 +235,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 
     private static long MinResponseTimeoutMs(RaftOptions options) => 2L * options.HeartbeatIntervalMs;
 
-    // The probe's PrevLog matches. The entries that the probe carried are still in flight.
+    // The follower's log matches at the probe's PrevLog. Any unacknowledged entries in the probe still count as in flight.
     private void ProbeAccepted(long matchIndex)
     {
         State = ProgressState.Replicate;

@@ -11,8 +11,8 @@ namespace RaftStore.Raft.Replication;
 /// thesis §3.5).</summary>
 internal sealed class Replicator
 {
-    /// <summary>A read replica that catches up from disk has its fetch size and in-flight limit divided by this number. Many replicas may be catching up at
-    /// once.</summary>
+    /// <summary>While a read replica catches up from the log on disk, its fetch size and in-flight limit are divided by this number. The limits are reduced
+    /// because many read replicas may be catching up at once.</summary>
     private const int ReadReplicaDivisor = 4;
 
     private readonly CoreState _state;
@@ -84,7 +84,7 @@ internal sealed class Replicator
         _values = new long[Math.Max(_voters.Length, _outgoing.Length)];
     }
 
-    /// <summary>Drops removed members that know of their removal, or do not respond.</summary>
+    /// <summary>Stops replicating to a removed member once the member has applied its removal or has timed out.</summary>
     public void DropRemoved()
     {
         foreach (Progress follower in _followers)
@@ -97,13 +97,13 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>The highest index that is durable on a majority, or on both majorities of a joint configuration. This node counts only if it is a
-    /// voter.</summary>
+    /// <summary>The highest index that is durable on a majority, or on both majorities of a joint configuration. This node counts towards a majority only if it
+    /// is a voter.</summary>
     public long DurableOnMajority() => ReachedByMajority(_state.Durability.DurableIndex, static follower => follower.MatchIndex);
 
-    /// <summary>The highest value that a majority of the voters has reached. In a joint configuration, a majority of the outgoing voters must have reached it
-    /// too.</summary>
-    /// <param name="own">This node's value; ignored unless this node is a voter.</param>
+    /// <summary>The highest value that a majority of the voters has reached. In a joint configuration, a majority of the outgoing voters must also have reached
+    /// the value.</summary>
+    /// <param name="own">The value that this node has reached; ignored if this node is not a voter.</param>
     /// <param name="value">Gives a follower's value.</param>
     public long ReachedByMajority(long own, Func<Progress, long> value)
     {
@@ -124,10 +124,10 @@ internal sealed class Replicator
         return !isAnyFull || ReachedByMajority(_state.Capacity.InLog ? 1 : 0, HasLogSpace) > 0;
     }
 
-    /// <summary>True for a read replica that is silent, or short of memory or disk space. The leader sends a suspended replica only heartbeats and retains no
-    /// entries for it, because commits do not depend on replicas.</summary>
-    /// <remarks>A replica that timed out and was removed stays suspended. If the removed replica received entries, it would apply its own removal and stop
-    /// instead of rejoining.</remarks>
+    /// <summary>True if a read replica is suspended because it is silent, or short of memory or disk space. A suspended replica receives only heartbeats, and
+    /// the leader retains no entries for it. Commits do not depend on read replicas.</summary>
+    /// <remarks>A read replica that was removed for being silent stays suspended, so that it can rejoin. A replica that received its own removal entry would
+    /// apply the entry and stop.</remarks>
     public bool IsSuspended(Progress follower)
         => follower.IsReadReplica && !(follower.Capacity.IsEnough && IsResponsive(follower) && follower.SilentMs < _state.Options.ReadReplicaTimeoutMs);
 
@@ -155,8 +155,8 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Tells the followers that the last entry of the log is committed. Sends nothing while there are uncommitted entries. When nothing is sent, the
-    /// followers learn the commit index from the next AppendEntries or from a later announcement.</summary>
+    /// <summary>Tells the followers that the last entry of the log is committed. Sends nothing while there are uncommitted entries. In the meantime, followers
+    /// learn the commit index from the next AppendEntries or from a later call to this method.</summary>
     public void AnnounceCommit()
     {
         if (_state.CommitIndex < _state.Log.Last.Index)
@@ -175,7 +175,7 @@ internal sealed class Replicator
     }
 
     /// <summary>Handles a response to AppendEntries.</summary>
-    /// <returns>False if no honest follower could have sent the response.</returns>
+    /// <returns>False if the response is invalid: a correct follower could not have sent it.</returns>
     public bool OnResponse(AppendEntriesResponse response)
     {
         Progress follower = this[response.From];
@@ -200,8 +200,8 @@ internal sealed class Replicator
         return true;
     }
 
-    /// <summary>Called after a heartbeat response. Sends an empty AppendEntries if a response is overdue, and probes a follower that no longer needs a
-    /// snapshot.</summary>
+    /// <summary>Called after a heartbeat response. Sends an empty AppendEntries if the follower's acknowledgement is overdue. Also resumes probing if the
+    /// follower no longer needs a snapshot.</summary>
     public void OnHeartbeatResponse(Progress follower)
     {
         if (follower.State == ProgressState.Snapshot)
@@ -225,7 +225,8 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Called when the connection to a follower is lost or reestablished. Entries in flight are lost. A snapshot transfer resumes by itself.</summary>
+    /// <summary>Called when the connection to a follower is lost or reestablished. Entries in flight to the follower are treated as lost. A snapshot transfer
+    /// needs no action here, because it resumes automatically.</summary>
     public void Reconnected(Progress follower)
     {
         if (follower.State != ProgressState.Snapshot)
@@ -241,7 +242,7 @@ internal sealed class Replicator
         switch (follower.State)
         {
             case ProgressState.Probe:
-                // Probe again from the same point.
+                // Repeat the probe at the same NextIndex.
                 follower.BecomeProbe(follower.NextIndex);
                 break;
             case ProgressState.Replicate:
@@ -249,8 +250,8 @@ internal sealed class Replicator
                 follower.BecomeProbe(follower.MatchIndex + 1);
                 break;
             case ProgressState.Snapshot:
-                // Probe after the snapshot or the follower's applied index, whichever is later. The follower's response shows whether the logs really match
-                // there.
+                // Probe from the snapshot's last index or from the follower's applied index, whichever is higher. The response to the probe shows whether the
+                // two logs really match.
                 ProbeNotAfter(follower, new EntryId(Math.Max(follower.SnapshotIndex, follower.AppliedIndex), long.MaxValue));
                 break;
             default:
@@ -277,8 +278,8 @@ internal sealed class Replicator
         }
     }
 
-    // If a follower has applied every entry before its NextIndex, the logs match up to there. A follower whose disk hangs cannot acknowledge the probe, so its
-    // applied index is the only evidence of a match.
+    // If a follower has applied every entry before its NextIndex, those entries match the leader's log. A follower whose disk hangs cannot acknowledge the
+    // probe, so its applied index is the only evidence of a match.
     private void ResumeAfterApplied(Progress follower)
     {
         long applied = follower.AppliedIndex;
@@ -332,8 +333,8 @@ internal sealed class Replicator
         return Majority.Reached(_values.AsSpan(0, voters.Length));
     }
 
-    // The hint in a rejection is the follower's last entry that could match the leader's log. The leader backs up to its own last entry whose index and term do
-    // not exceed the hint. Each round trip skips a whole term in the leader's or the follower's log (thesis §3.5).
+    // The hint in a rejection is the follower's last entry that could match the leader's log. The leader next probes from its own last entry whose index and
+    // term are no higher than the hint's. Each round trip skips a whole term in the leader's or the follower's log (thesis §3.5).
     private void BackUp(Progress follower, AppendEntriesResponse refusal)
         => ProbeNotAfter(follower, new EntryId(Math.Min(refusal.Hint.Index, refusal.PrevLogIndex - 1), refusal.Hint.Term));
 
@@ -352,7 +353,7 @@ internal sealed class Replicator
     }
 
     // The empty request's PrevLog is the last entry sent. A successful response acknowledges all sent entries, and a rejection makes the leader resend the lost
-    // entries. On a slow link, where everything is still in flight, the request costs a hundred bytes and nothing is sent twice.
+    // entries. If the entries are merely delayed on a slow link, the empty request costs only a hundred bytes, and no entry is sent twice.
     private void SendEmptyAppend(Progress follower)
     {
         _state.Output.Send(new AppendEntries(_state.Id, follower.Id, _state.Term, follower.Frontier, [], _state.CommitIndex));

@@ -30,7 +30,7 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override int ReadsWaiting => _reads.Count;
 
-    /// <summary>Returns a follower of the same leader after a failover is abandoned. The normal election timeout still applies.</summary>
+    /// <summary>Resumes following the previous leader after a failover is abandoned. The normal election timeout still applies.</summary>
     public static Follower Resume(CoreState state, NodeId leader) => new(state) { _leader = leader, _leaderContactMs = state.LeaderSeenMs };
 
     public override void Leave() => _reads.FailAll();
@@ -41,8 +41,8 @@ internal sealed class Follower(CoreState state) : Role(state)
     {
         if (!_leader.IsNone && _leader != leader)
         {
-            // A term has one leader, so if two nodes claim to lead this term, one is an impostor. Switch to the new sender if it is a known member and the old
-            // sender is not. Never switch if the log has entries of this term, because log matching cannot detect that they came from the impostor.
+            // A term has one leader, so if two nodes claim to lead this term, one is an impostor. Follow the second node if it is a known member and the first
+            // node is not. Never switch leaders once the log has entries of this term, because the log consistency check cannot detect an impostor's entries.
             if (State.Knows(_leader) || !State.Knows(leader) || State.Log.Last.Term == State.Term)
             {
                 return false;
@@ -104,8 +104,8 @@ internal sealed class Follower(CoreState state) : Role(state)
             return this;
         }
 
-        // A node that is unfit to lead does not campaign. An unfit node still forgets the failed leader, so that it grants pre-votes and queues requests for
-        // the next leader.
+        // A node that is unfit to lead does not campaign. Even a node that does not campaign forgets the failed leader, so that it can grant pre-votes and
+        // queue requests for the next leader.
         State.Evidence.Accuse(peer);
         bool campaigns = State.IsVoter && State.MayCampaign && State.Capacity.IsEnough && !State.IsDiskStuck && !State.IsDraining;
         return campaigns ? new FailoverPreCandidate(State, peer) : new Follower(State);
@@ -162,8 +162,8 @@ internal sealed class Follower(CoreState state) : Role(state)
         RaftLog log = State.Log;
         EntryId prev = append.PrevLog;
 
-        // Entries before log.Base are no longer in memory. This node has applied those older entries, so they are committed and match the leader's log. A
-        // PrevLog before log.Base therefore needs no check (Figure 2, step 2 assumes that the log begins at index 1).
+        // Entries before log.Base are no longer in memory. All entries before log.Base have been applied, so they are committed and match the leader's log. The
+        // consistency check is therefore skipped if PrevLog is before log.Base. (Step 2 in Figure 2 assumes that the log begins at index 1.)
         if (prev.Index >= log.Base.Index && !log.HoldsBoundary(prev))
         {
             EntryId hint = log.LastBoundary(prev.Index - 1, prev.Term) ?? EntryId.Zero;
@@ -185,8 +185,8 @@ internal sealed class Follower(CoreState state) : Role(state)
         LearnCommit(append.LeaderCommit);
     }
 
-    /// <summary>Adopts the leader's commit index, capped at the last entry known to match the leader's log. The entries need not be durable here, so a node
-    /// whose disk hangs still serves reads.</summary>
+    /// <summary>Adopts the leader's commit index, capped at the last entry known to match the leader's log. Entries can be committed before they are on this
+    /// node's disk, so a node whose disk hangs still serves reads.</summary>
     public void LearnCommit(long leaderCommit)
     {
         _leaderCommit = Math.Max(_leaderCommit, leaderCommit);
@@ -217,8 +217,8 @@ internal sealed class Follower(CoreState state) : Role(state)
         RaftLog log = State.Log;
         if (batch.FirstIndex <= log.Base.Index)
         {
-            // Entries up to log.Base are committed and no longer in memory. Accept the batch as a duplicate if it ends before log.Base, or ends at log.Base
-            // with the same term. A batch that extends past log.Base is invalid, because log.Base always ends a batch.
+            // Entries up to log.Base are committed and no longer in memory. The batch is a duplicate if its last entry is log.Base or an earlier entry. A batch
+            // that extends past log.Base is invalid, because log.Base always ends a batch.
             return batch.LastIndex < log.Base.Index || batch.Last == log.Base;
         }
 
@@ -257,8 +257,8 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     private void OnHeartbeat(Heartbeat heartbeat)
     {
-        // A heartbeat has no log consistency check. A heartbeat's LeaderCommit covers only entries that this node acknowledged in this term. Acknowledged
-        // entries are never truncated within the term, so they must be durable here unless the disk has lost them.
+        // A heartbeat has no log consistency check. A heartbeat's LeaderCommit covers only entries that this node acknowledged in this term. Entries
+        // acknowledged in this term are never truncated in this term, so they can be missing only if the disk has lost them.
         if (heartbeat.LeaderCommit > State.Durability.DurableIndex)
         {
             throw new LostEntriesException(heartbeat.From, State.Term, heartbeat.LeaderCommit, State.Durability.DurableIndex);

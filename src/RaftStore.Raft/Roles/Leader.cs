@@ -37,7 +37,8 @@ internal sealed class Leader : Role
         _noOpIndex = state.Log.Last.Index + 1;
     }
 
-    /// <summary>The last entry that every follower has. Read replicas are ignored while they are suspended or catching up from disk.</summary>
+    /// <summary>The highest log index that all followers have stored. Read replicas are ignored while replication to them is suspended, or while they catch up
+    /// from the log on disk.</summary>
     public long ReplicatedIndex
     {
         get
@@ -160,7 +161,8 @@ internal sealed class Leader : Role
                 _replicator.OnHeartbeatResponse(follower);
                 break;
             case InstallSnapshotResponse response when response.LastIncluded.Index <= State.Log.Last.Index:
-                // The snapshot sender reports when the transfer ends. On this response, the leader only records the snapshot's last index.
+                // The snapshot sender reports when the transfer ends. When an InstallSnapshot response arrives, the leader only records the snapshot's last
+                // index.
                 follower.SnapshotIndex = Math.Max(follower.SnapshotIndex, response.LastIncluded.Index);
                 break;
             case ReadIndexRequest request:
@@ -208,7 +210,7 @@ internal sealed class Leader : Role
             return new ProposeResult(ProposeStatus.NotLeader, 0, 0);
         }
 
-        // The limit is ignored when everything is applied, so even a proposal that exceeds the limit is accepted eventually.
+        // Ignore MaxUnappliedBytes when all entries are applied, so that even an oversized proposal is eventually accepted.
         if (State.Log.UnappliedBytes > 0 && State.Log.UnappliedBytes + lengthBytes > State.Options.MaxUnappliedBytes)
         {
             return new ProposeResult(ProposeStatus.Overloaded, 0, 0);
@@ -275,7 +277,7 @@ internal sealed class Leader : Role
         }
     }
 
-    /// <summary>Milliseconds since a quorum last confirmed this leader. The result is an upper bound on the staleness of the applied state. Returns -1 if no
+    /// <summary>Milliseconds since a quorum last confirmed this leader. The leader's applied state is stale by at most this many milliseconds. Returns -1 if no
     /// quorum has responded yet, or if this node has not applied all committed entries.</summary>
     public long QuorumAgeMs(long nowMs)
     {
@@ -325,7 +327,7 @@ internal sealed class Leader : Role
         }
     }
 
-    // Report -1 until all committed entries are applied, because followers may already show writes that a busy leader has not applied.
+    // Report -1 until all committed entries are applied, because a busy leader may lag behind its followers in applying writes.
     private long FreshAsOfMs() => IsEstablished && State.Log.AppliedIndex >= State.CommitIndex ? _rounds.QuorumContactMs() : -1;
 
     private bool HasQuorumContact() => State.NowMs - _replicator.ReachedByMajority(State.NowMs, _contactMs) < State.Options.MinElectionTimeoutMs;
@@ -344,8 +346,9 @@ internal sealed class Leader : Role
         return new Follower(State);
     }
 
-    // A removed leader steps down once its removal is committed (thesis §4.2.2). An elected learner steps down once the first entry of its term is committed.
-    // A leader that is not a voter does not count towards the commit quorum. The voter with the longest log takes over without waiting for a timeout.
+    // A removed leader steps down once its removal is committed (thesis §4.2.2). A learner that won an election steps down once the first entry of its term is
+    // committed. A leader that is not a voter does not count towards the commit quorum. The voter with the longest log takes over without waiting for a
+    // timeout.
     private Role StepDownIfNotVoter()
     {
         if (State.IsVoter || !HasCommittedInTerm || State.ConfigurationIndex > State.CommitIndex)

@@ -4,9 +4,11 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Decides whether another voter should lead, and which one (ADR 33). There are three reasons, in this order: the leader lacks capacity, its links
-/// are slow, or a healthy voter has a higher priority. The policy only starts ordinary transfers, so safety does not depend on it.</summary>
-/// <remarks>Comparisons favour the current leader: they use the lower bound of its round trip, and the upper bound for every other voter.</remarks>
+/// <summary>Decides whether another voter should lead, and which one (ADR 33). Leadership moves for three reasons, checked in this order: the leader is low on
+/// disk space or memory, its links are slow, or a healthy voter has a higher priority. The policy only starts ordinary transfers, so safety does not depend on
+/// it.</summary>
+/// <remarks>Round trips are compared in the current leader's favour: the policy uses a lower bound for the leader, and an upper bound for every other
+/// voter.</remarks>
 internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
 {
     /// <summary>Differences up to this size are ignored, because round trips are measured with a resolution of one tick.</summary>
@@ -16,7 +18,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
     private long _round = state.RoundTrips.Round;
     private long _shortOfCapacitySinceMs = long.MaxValue;
 
-    // How long this leader has been slow, and how long it has not. Each probe round adds a fixed interval, so a process pause counts as only one round.
+    // How long this leader has been continuously slow, or continuously not slow. Time is counted in probe rounds, so a process pause adds only one probe
+    // interval.
     private long _slowMs;
     private long _notSlowMs;
 
@@ -27,10 +30,11 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
     private long _caughtUpIndex = state.Log.Last.Index;
     private (long Index, long FromMs) _nextCaughtUp;
 
-    // The last transfer that the policy started. That transfer is either still running or has failed, because a successful transfer ends this role.
+    // The last transfer that the policy started, which is either still running or has failed. After a successful transfer, this node is no longer the leader.
     private (StepDownReason Reason, long PauseMs, long AtMs)? _attempt;
 
-    // True if this node's round trip is far above its own baseline. Slow links move leadership to a lower-priority voter only while this node is degraded.
+    // True if this node's round trip is far above its baseline (its lowest round trip so far). A slow leader transfers to a lower-priority voter only if
+    // IsDegraded is true.
     private bool IsDegraded => IsFarAbove(_roundTrips.AtLeastMs, _roundTrips.BaselineMs);
 
     /// <summary>Called on every tick on which no transfer is running.</summary>
@@ -81,8 +85,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
     /// <summary>True if a transfer would be quick: the follower is in the Replicate state, and responded within the minimum election timeout.</summary>
     public bool IsReadyForTransfer(Progress follower) => follower.State == ProgressState.Replicate && replicator.IsResponsive(follower);
 
-    // The two thresholds differ, to prevent flapping. A leader is replaced if its round trip is far above the reference. A former leader regains leadership
-    // only when its round trip is close to the reference.
+    // IsFarAbove and IsCloseTo use different thresholds, to prevent flapping. A leader is replaced if its round trip is far above referenceMs. A former leader
+    // regains leadership only when its round trip is close to referenceMs.
     private static bool IsFarAbove(long roundTripMs, long referenceMs) => roundTripMs > 2 * (referenceMs + ToleranceMs);
 
     private static bool IsCloseTo(long roundTripMs, long referenceMs) => roundTripMs <= referenceMs + (referenceMs / 2) + ToleranceMs;
@@ -110,7 +114,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         _slowMs = isSlow ? _slowMs + RoundTripMonitor.IntervalMs : 0;
         _notSlowMs = isSlow ? 0 : _notSlowMs + RoundTripMonitor.IntervalMs;
 
-        // Wait one window, so that samples from before this node's election expire. After the window, allow one more second to detect that this leader is slow.
+        // Wait for one measurement window, so that round-trip samples from before the election expire. Wait one more second to give the policy time to detect a
+        // slow leader.
         if (_notSlowMs >= RoundTripMonitor.WindowMs + 1000)
         {
             state.Backoff.LedWell();
@@ -145,7 +150,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         => follower is { MayLead: true, Capacity.IsEnough: true } && Math.Min(follower.MatchIndex, follower.AppliedIndex) >= _caughtUpIndex
             && _roundTrips.ReportOf(follower.Id) is { IsHealthy: true } report ? report : null;
 
-    // True if the voter's round trip is close to its own baseline or to the fastest voter's, and it reaches at least as many voters as this node.
+    // True if the voter has a good round trip and reaches at least as many voters as this node does. A good round trip is close to the voter's own lowest round
+    // trip, or close to the round trip of the fastest voter.
     private bool HasGoodLinks(VoterHealthReport report)
         => IsCloseTo(report.RoundTripMs, Math.Max(report.BaselineMs, _fastestMs)) && report.ReachedVoters >= _roundTrips.ReachedVoters;
 
@@ -167,7 +173,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
             pauseMs = Math.Max(pauseMs, Math.Min(2 * failed.PauseMs, LeadershipBackoff.MaxDelayMs));
         }
 
-        // If this attempt fails, the next one prefers another voter.
+        // Reset the successor's healthy time, so that another voter is preferred if this transfer fails.
         successor.HealthyMs = 0;
         _attempt = (reason, pauseMs, state.NowMs);
         return (reason, successor);

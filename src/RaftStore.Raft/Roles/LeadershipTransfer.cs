@@ -75,8 +75,8 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         }
     }
 
-    /// <summary>Asks the best voter to campaign at once, because this leader is stepping down. The voter may lack entries, but it must still win an election,
-    /// so no committed entry can be lost.</summary>
+    /// <summary>Asks the best voter to campaign at once, because this leader is stepping down. No committed entry can be lost, because a voter that lacks
+    /// committed entries cannot win the election.</summary>
     public void SendTimeoutNowToBest()
     {
         if (_policy.Best(StepDownReason.Transfer) is { } successor)
@@ -91,7 +91,7 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         state.StepDownReason = reason;
         state.LastTransfer = new TransferAttempt(reason, target, state.RoundTrips.AtLeastMs, state.RoundTrips.ReportOf(target)?.RoundTripMs ?? -1);
 
-        // The transfer takes two round trips: one for the rest of the log, and one for TimeoutNow and the target's vote request.
+        // A transfer takes two round trips. The first replicates the rest of the log, and the second carries TimeoutNow and the target's vote request.
         _deadlineMs = state.NowMs + state.Options.MinElectionTimeoutMs + (2 * Math.Max(0, state.RoundTrips.AtLeastMs));
         _isTimeoutNowSent = false;
     }

@@ -46,8 +46,8 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         };
     }
 
-    /// <summary>The next automatic change: leaving a committed joint configuration, promoting a learner, or removing a silent read replica. Null if
-    /// there is none.</summary>
+    /// <summary>The next automatic change: leaving a committed joint configuration, promoting a learner, or removing a silent read replica. Null if no change
+    /// is due.</summary>
     public Configuration? NextAutomaticChange(bool hasCommittedInTerm)
     {
         if (!hasCommittedInTerm || state.ConfigurationIndex > state.CommitIndex)
@@ -226,7 +226,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
     private static bool IsTaken(Member member, string name, string peerAddress) => member.Name == name
         || (peerAddress.Length > 0 && member.PeerAddress == peerAddress);
 
-    // True if a majority of these voters respond. Without that majority, the change might commit but the cluster would then be stuck.
+    // True if a majority of these voters respond. Without a responsive majority, a membership change might commit and then leave the cluster stuck.
     private bool CanCommit(NodeId[] voters) => voters.Count(IsResponsive) >= Majority.Of(voters.Length);
 
     private bool IsResponsive(NodeId voter) => voter == state.Id || (replicator.Find(voter) is { } follower && replicator.IsResponsive(follower));

@@ -7,7 +7,7 @@ namespace RaftStore.Raft.Roles;
 
 /// <summary>The base class of the Raft roles (thesis Figure 3.3). Each instance holds the role-specific state, and is replaced when the role or the term
 /// changes. Each input method returns the node's next role, which may be the same instance.</summary>
-/// <remarks>Terms are handled before a role sees a message, so every message here is of the current term.</remarks>
+/// <remarks>A role receives only messages of the current term, because the node handles other terms first.</remarks>
 internal abstract class Role(CoreState state)
 {
     /// <summary>The state that all roles share.</summary>
@@ -63,7 +63,7 @@ internal abstract class Role(CoreState state)
     {
     }
 
-    /// <summary>Called when all connections from a peer have ended. Abandons a failover if too few voters remain connected.</summary>
+    /// <summary>Called when all connections from a peer have ended. Abandons a failover in progress if the connected voters no longer form a quorum.</summary>
     public Role PeerDisconnected(NodeId peer)
     {
         State.Evidence.Disconnected(peer);

@@ -62,12 +62,12 @@ internal sealed class CoreState
     /// its own vote; if elected, it transfers leadership as soon as it can.</summary>
     public bool MayCampaign => MayLead && (IsVoter || IsLeaving || IsLastResort);
 
-    // This node's removal is not committed yet, so it is still a voter in the last committed configuration (thesis §4.2.2 and its Figure 4.6).
+    // True while this node's removal is uncommitted, so the node is still a voter in the last committed configuration (thesis §4.2.2 and its Figure 4.6).
     private bool IsLeaving => ConfigurationIndex > CommitIndex && ConfigurationAt(CommitIndex).IsVoter(Id);
 
-    // A learner campaigns as a last resort, after a long time without a leader. A voter whose log contains the learner's uncommitted promotion needs the
-    // learner's vote. If the learner's log is newer, the learner refuses its vote, and the voters may be unable to elect a leader. Read replicas are never
-    // promoted, so they never need to campaign.
+    // A learner campaigns as a last resort, after a long time without a leader. If a voter's log has an uncommitted entry that promotes the learner, that voter
+    // needs the learner's vote. If the learner's log is newer, the learner refuses its vote, and the voters may be unable to elect a leader. Read replicas are
+    // never promoted, so they never need to campaign.
     private bool IsLastResort => IsLongWithoutLeader && ConfigurationIndex > 0 && Configuration.IsLearner(Id) && !IsReadReplica;
 
     public HardState HardState { get; private set; }
@@ -103,8 +103,8 @@ internal sealed class CoreState
     /// <summary>The monotonic time of the last tick, in milliseconds.</summary>
     public long NowMs { get; set; }
 
-    /// <summary>The time of the last message from the leader, in monotonic milliseconds. A leader stores the last time that it had a quorum. The initial value
-    /// is the node's start time.</summary>
+    /// <summary>The time of the last message from the leader, in monotonic milliseconds. On a leader, the value is the time of the last contact with a quorum.
+    /// The initial value is the node's start time.</summary>
     public long LeaderSeenMs { get; set; }
 
     /// <summary>True if there has been no leader for twice the longest election timeout: an ordinary election would have succeeded by now.</summary>
@@ -187,7 +187,7 @@ internal sealed class CoreState
     /// <summary>True if the member's removal is committed. A majority has the removal entry, so the member can no longer win an election.</summary>
     public bool IsRemoved(NodeId id) => ConfigurationAt(CommitIndex).WasRemoved(id);
 
-    /// <summary>The configuration that is active after the given index. The index must not be below the applied index.</summary>
+    /// <summary>The configuration as of the given log index. The index must not be below the applied index.</summary>
     public Configuration ConfigurationAt(long index) => _configurations.At(index);
 
     /// <summary>The batch after the given entry, if it may be applied. Otherwise null.</summary>
@@ -228,7 +228,7 @@ internal sealed class CoreState
     }
 
     /// <summary>Replaces everything up to a snapshot's last entry with the snapshot.</summary>
-    /// <returns>True if the whole log was discarded, because it lacked the snapshot's last entry. False if the later entries are kept.</returns>
+    /// <returns>True if the whole log was discarded, because it lacked the snapshot's last entry. False if the entries after the snapshot were kept.</returns>
     public bool Install(SnapshotMetadata snapshot)
     {
         EntryId last = snapshot.LastIncluded;
@@ -253,7 +253,7 @@ internal sealed class CoreState
         return !keepsSuffix;
     }
 
-    // A durable snapshot contains everything up to the given index, so those entries count as durable even if the log on disk lacks them.
+    // Marks the entries up to index as durable because a durable snapshot contains them, even if the log on disk does not.
     private void Cover(long index)
     {
         Durability.Covered(index);

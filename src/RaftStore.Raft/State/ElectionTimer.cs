@@ -21,8 +21,8 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
         Wait();
     }
 
-    /// <summary>Waits for one more timeout, so that another node may campaign first.</summary>
-    /// <returns>False if the node has already waited <see cref="MaxYields"/> times in a row.</returns>
+    /// <summary>Postpones this node's campaign by one election timeout, so that another node can campaign first.</summary>
+    /// <returns>False if the node has already postponed its campaign <see cref="MaxYields"/> times in a row.</returns>
     public bool TryYield()
     {
         if (_yields == MaxYields)

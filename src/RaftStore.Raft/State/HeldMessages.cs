@@ -34,7 +34,7 @@ public sealed class HeldMessages(Action<Message> send)
     }
 
     /// <summary>Sends the messages that waited for this write or an earlier one. Call this once the write is durable. Responses from earlier terms are dropped,
-    /// because the acknowledged entries may have been replaced, and a vote may never have been written.</summary>
+    /// because they may acknowledge entries that were since replaced, or grant a vote that was never written.</summary>
     public void Persisted(PersistToken token, long currentTerm)
     {
         if (token.Value <= _durable.Value)

@@ -6,7 +6,8 @@ namespace RaftStore.Raft.State;
 /// safety.</summary>
 internal sealed class LeaderFailureDetector(CoreState state)
 {
-    /// <summary>Disconnects up to this many heartbeat intervals before the leader's last message count as part of the same failure.</summary>
+    /// <summary>If a voter disconnected at most this many heartbeat intervals before the leader's last message, the disconnect counts as part of the same
+    /// failure.</summary>
     private const int CoincidenceHeartbeats = 2;
 
     // The list has at most one disconnect per voter.

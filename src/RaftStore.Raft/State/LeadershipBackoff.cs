@@ -3,22 +3,23 @@ namespace RaftStore.Raft.State;
 /// <summary>Keeps leadership from flapping. Tracks why this node recently lost leadership, and delays further transfers accordingly.</summary>
 internal sealed class LeadershipBackoff(CoreState state)
 {
-    /// <summary>The longest backoff. With a recurring fault, this is roughly the time between leader changes.</summary>
+    /// <summary>The longest backoff. If a fault keeps recurring, the leader changes about once per maximum backoff.</summary>
     public const long MaxDelayMs = 320_000;
 
-    /// <summary>How long a higher-priority voter must be healthy before it takes over. The delay keeps a crash-looping process from becoming leader.</summary>
+    /// <summary>How long a higher-priority voter must be healthy before it takes over. The delay prevents a node that crashes repeatedly from becoming the
+    /// leader.</summary>
     private const long MinReturnDelayMs = 10_000;
 
-    /// <summary>After a manual transfer, how long this node waits before it uses its priority to regain leadership. The operator may want to stop this
-    /// node.</summary>
+    /// <summary>After a manual transfer, how long this node waits before it uses its priority to regain leadership. The delay gives the operator time to stop
+    /// this node.</summary>
     private const long RequestedReturnDelayMs = 30_000;
 
-    /// <summary>How long a leader must be slow before it transfers. The other voters' reports lag by a round trip and two rounds of probes. Without this delay,
-    /// the leader would mistake a slowdown of all links for a slowdown of its own.</summary>
+    /// <summary>How long a leader must be slow before it transfers. Latency reports from the other voters arrive late, by one round trip plus two probe
+    /// intervals. If the leader did not wait for those reports, it would mistake a slowdown of all links for a slowdown of its own.</summary>
     private const long MinSlowDelayMs = 2_000;
 
-    /// <summary>The backoff resets this long after the last loss of leadership. This period is longer than the longest backoff, so that waiting out a backoff
-    /// does not reset it.</summary>
+    /// <summary>The backoff resets this long after the last loss of leadership. The period exceeds the longest backoff; otherwise the backoff would reset while
+    /// the node was still waiting.</summary>
     private const long MemoryMs = 2 * MaxDelayMs;
 
     private long _lossDelayMs;
@@ -26,11 +27,11 @@ internal sealed class LeadershipBackoff(CoreState state)
     private long _forgetAtMs = long.MinValue;
     private bool _hasLedWell;
 
-    /// <summary>How long this node must be healthy before it may take over because of its priority, in milliseconds.</summary>
+    /// <summary>How many milliseconds this node must be healthy before it may take over from a lower-priority leader.</summary>
     public long ReturnDelayMs => state.NowMs < _forgetAtMs ? _returnDelayMs : MinReturnDelayMs;
 
     /// <summary>How long this node must be slow as leader before it transfers, in milliseconds. The delay grows if the node becomes slow every time it leads.
-    /// Repeated slowness is probably caused by the leader's workload, which would make any other leader just as slow.</summary>
+    /// If a node is slow whenever it leads, the cause is probably the workload, and any other leader would be just as slow.</summary>
     public long SlowDelayMs { get; private set; } = MinSlowDelayMs;
 
     /// <summary>Records that this node has led for a while without being slow.</summary>

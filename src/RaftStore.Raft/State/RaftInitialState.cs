@@ -7,13 +7,13 @@ namespace RaftStore.Raft.State;
 public sealed class RaftInitialState
 {
     /// <summary>The configuration as of <see cref="Base"/>. The configuration comes from the snapshot, from bootstrap, or from the response to a join request.
-    /// Any configuration in <see cref="Batches"/> takes precedence.</summary>
+    /// A configuration entry in <see cref="Batches"/> overrides this configuration.</summary>
     public required Configuration Configuration { get; init; }
 
     /// <summary>Term and vote.</summary>
     public HardState HardState { get; init; }
 
-    /// <summary>The entry just before <see cref="Batches"/>. This entry is already applied: it is the snapshot's last entry, or a later entry.</summary>
+    /// <summary>The entry just before <see cref="Batches"/>. The base entry is already applied, and is not older than the snapshot's last entry.</summary>
     public EntryId Base { get; init; }
 
     /// <summary>Cluster time at <see cref="Base"/>, in milliseconds.</summary>

@@ -22,8 +22,8 @@ public sealed class PersistRequest
     /// <summary>Consecutive sealed batches to append.</summary>
     public IReadOnlyList<EntryBatch> Batches { get; init; } = [];
 
-    /// <summary>The commit index when the request was made. The stored commit index is a hint that lets a restarted node serve stale reads at once. Losing the
-    /// hint does no harm.</summary>
+    /// <summary>The commit index when the request was made. The stored commit index is a hint that lets a restarted node serve stale reads at once. Correctness
+    /// does not depend on the stored commit index.</summary>
     public long CommitIndex { get; init; }
 }
 
@@ -40,7 +40,8 @@ public readonly record struct HeldMessage(PersistToken After, Message Message);
 /// <see cref="Core.RaftNode.TakeReady"/>. Never null, but empty if there is nothing to do.</summary>
 public sealed class Ready
 {
-    /// <summary>The request for the log writer; null if there is nothing to write. Do not wait for the write to complete.</summary>
+    /// <summary>The request for the log writer; null if there is nothing to write. The caller should start the disk write and continue without waiting for
+    /// it.</summary>
     public PersistRequest? Persist { get; internal set; }
 
     /// <summary>Messages to send now, before anything in <see cref="Persist"/> is durable.</summary>

@@ -15,7 +15,7 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     // The last index of the log on disk, once all pending requests are done.
     private long _requestedIndex = lastIndex;
 
-    // Two instances alternate, so that inputs can arrive while the caller is still working on the previous Ready.
+    // The builder alternates between two Ready objects, so that inputs can arrive while the caller is still working on the previous Ready.
     private Ready _taken = new();
 
     /// <summary>The work gathered so far.</summary>
@@ -42,7 +42,7 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
         }
     }
 
-    /// <summary>Sends a message once everything in the next request is durable. Only allowed if <see cref="NeedsDisk"/>.</summary>
+    /// <summary>Sends a message once the next persist request is durable. Only allowed if <see cref="NeedsDisk"/>.</summary>
     public void SendAfterPersist(Message message)
     {
         Invariant.Check(NeedsDisk, $"{message} waits for the disk, but nothing is to be written");
@@ -55,7 +55,7 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     /// <summary>Records that a batch was appended to the log.</summary>
     public void Persist(EntryBatch batch) => _batches.Add(batch);
 
-    /// <summary>Records that the log was truncated from <paramref name="index"/>, which is the start of a batch.</summary>
+    /// <summary>Records that the entries from <paramref name="index"/> onwards were removed from the log. The index must be the start of a batch.</summary>
     public void Truncate(long index)
     {
         int keep = _batches.Count;
@@ -105,7 +105,7 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
         _truncateFrom = null;
         if (_batches.Count > 0)
         {
-            // The request now owns the list.
+            // The persist request now owns the list of batches, so start a new list.
             _batches = [];
         }
     }

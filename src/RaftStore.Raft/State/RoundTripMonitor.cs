@@ -8,8 +8,8 @@ namespace RaftStore.Raft.State;
 /// <summary>Measures this voter's round trip to its nearest quorum, and collects the other voters' results. The monitor runs in every role, because a leader
 /// alone cannot tell whether its own links are slow or all links are.</summary>
 /// <remarks>The reported round trip is the minimum over a window, because load delays only some probes, while a slow link delays all of them. The clock
-/// advances only at ticks, so each round trip is known only within bounds. The tick before a response gives the lower bound, and the tick after it gives the
-/// upper bound. The lower bound excludes any time that the response waited because this node was busy.</remarks>
+/// advances only at ticks, so each round trip is known only within bounds. The lower bound is measured at the last tick before the response, and the upper
+/// bound at the first tick after the response. The lower bound excludes any time that the response waited because this node was busy.</remarks>
 internal sealed class RoundTripMonitor(CoreState state)
 {
     /// <summary>The time between two rounds of probes. The measurement window spans twelve rounds of probes.</summary>
@@ -34,7 +34,7 @@ internal sealed class RoundTripMonitor(CoreState state)
     /// <summary>False until every member is known to support round-trip probes.</summary>
     public bool IsEnabled { get; set; }
 
-    /// <summary>The number of rounds so far. The results change only when a round starts.</summary>
+    /// <summary>The number of probe rounds so far. The reported round trips are updated only when a probe round starts.</summary>
     public long Round { get; private set; }
 
     /// <summary>A lower bound on the round trip to a quorum, in milliseconds; -1 if no quorum responded within the window.</summary>
@@ -64,7 +64,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         TakeSample();
         _previousTickMs = state.NowMs;
 
-        // The target of a transfer must sync its disk twice within one election timeout, so each sync may take at most half the timeout.
+        // The target of a leadership transfer must sync its disk twice within one election timeout, so each sync may take at most half the timeout.
         bool isDiskSlow = state.Durability.StalledSinceMs is >= 0 and long sinceMs && state.NowMs - sinceMs > state.Options.MinElectionTimeoutMs / 2;
         if (isDiskSlow || AtMostMs < 0)
         {
@@ -109,7 +109,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         _configuration = state.Configuration;
         if (before != _configuration && (before is null || !PlacementOf(before).SequenceEqual(PlacementOf(_configuration))))
         {
-            // The voters or their placement changed, so the old round trips may no longer apply. Reset the baselines.
+            // The voters, their zones or their priorities changed, so the old round trips may no longer apply. Reset the baselines.
             _peers = state.IsVoter ? [.. _configuration.AllVoterIds.Where(id => id != state.Id).Select(id => new PeerRoundTripState(id))] : [];
             _samples.Clear();
             (AtLeastMs, AtMostMs, BaselineMs) = (-1, -1, -1);
@@ -166,7 +166,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         }
     }
 
-    // Drop the message if it would have to wait for the disk, because disk latency would distort the round trip.
+    // Drop a probe or probe response that would have to wait for a disk write, because the wait would distort the measured round trip.
     private void Send(Message message)
     {
         if (state.Output.IsHardStateDurable)

@@ -1,19 +1,20 @@
 namespace RaftStore.Raft.State;
 
 /// <summary>Computes an upper bound on the staleness of this node's applied state. Each heartbeat echoes a timestamp from this node's own clock. The heartbeat
-/// also says how long ago a quorum last confirmed the leader. The local time T is the echoed timestamp minus the time since that confirmation. Once this node
-/// has applied the heartbeat's commit index, it has every write acknowledged before T. Clocks of two machines are never compared.</summary>
+/// also says how long ago a quorum last confirmed the leader. Subtracting the age of the confirmation from the echoed timestamp gives a time on this node's
+/// clock, called the staleness bound. Once this node has applied the heartbeat's commit index, it has every write that was acknowledged before the staleness
+/// bound. Clocks of two machines are never compared.</summary>
 internal sealed class StalenessTracker(long startMs)
 {
-    // A staleness bound takes effect when its commit index is applied. Keep the oldest pending bound as well as the newest. If only the newest bound were kept,
-    // every heartbeat would replace it before a slow node had applied its commit index.
+    // The staleness bound from a heartbeat is pending until this node has applied the heartbeat's commit index. Two pending staleness bounds are kept: the
+    // oldest and the newest. If each heartbeat replaced the only pending bound, no bound would ever take effect on a slow node.
     private StalenessBound? _next;
     private StalenessBound? _newest;
 
     /// <summary>Every write acknowledged before this monotonic time has been applied here; -1 if unknown.</summary>
     public long AsOfMs { get; private set; } = -1;
 
-    /// <summary>Records the bound from a heartbeat. The bound takes effect once <paramref name="commitIndex"/> is applied.</summary>
+    /// <summary>Records the staleness bound from a heartbeat. The staleness bound takes effect once <paramref name="commitIndex"/> is applied.</summary>
     public void Offer(long asOfMs, long commitIndex, long appliedIndex)
     {
         if (asOfMs < startMs)
@@ -25,7 +26,7 @@ internal sealed class StalenessTracker(long startMs)
         var bound = new StalenessBound(asOfMs, commitIndex);
         if (_next is not { } next || commitIndex <= next.CommitIndex)
         {
-            // The new bound takes effect no later than any pending bound, so it replaces all pending bounds.
+            // Discard the pending staleness bounds, because none of them would take effect before the new bound does.
             (_next, _newest) = (bound, null);
         }
         else
@@ -47,7 +48,7 @@ internal sealed class StalenessTracker(long startMs)
         }
     }
 
-    /// <summary>Records that the applied state is known to hold everything acknowledged before <paramref name="asOfMs"/>.</summary>
+    /// <summary>Records that the applied state includes every write that was acknowledged before <paramref name="asOfMs"/>.</summary>
     public void Prove(long asOfMs) => AsOfMs = Math.Max(AsOfMs, asOfMs);
 
     private readonly record struct StalenessBound(long AsOfMs, long CommitIndex);

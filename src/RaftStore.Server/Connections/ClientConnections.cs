@@ -18,7 +18,8 @@ internal sealed class ClientConnections
     /// <summary>The memory used by a connection with an unfinished request. All connections together may use up to 1/8 of the node's memory.</summary>
     private const int ConnectionBytes = 24 << 10;
 
-    /// <summary>The maximum number of connections to <c>--metrics-listen</c>. Metrics connections use reserved file descriptors.</summary>
+    /// <summary>The maximum number of connections to <c>--metrics-listen</c>. Metrics connections do not count against the limit on client
+    /// connections.</summary>
     private const int MaxMetricsConnections = 32;
 
     private readonly NodeService _node;

@@ -5,8 +5,8 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Reads the requests of one connection. Kestrel reads inline, either on the shared socket thread or, after a response, on the event loop. A client
-/// that never stops sending must not block those threads, so its reads eventually move to the thread pool.</summary>
+/// <summary>Reads the requests of one connection. Kestrel reads inline, either on the shared socket thread or, after a response, on the event loop. If a client
+/// sends without pause, reading eventually moves to the thread pool, so that the client cannot block a shared thread.</summary>
 internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? meter, ActiveClientCounter clients) : PipeReader
 {
     /// <summary>How many reads may run inline before reading moves to the thread pool. An ordinary request takes one or two reads.</summary>
@@ -15,7 +15,7 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
     private int _reads;
     private int _noted;
 
-    /// <summary>True during the TLS handshake. The handshake is slow, so every read moves to the thread pool.</summary>
+    /// <summary>True during the TLS handshake. The TLS handshake is slow, so all of its reads run on the thread pool.</summary>
     public bool IsInHandshake { get; set; }
 
     /// <inheritdoc/>

@@ -39,7 +39,7 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
     /// <summary>The client's address.</summary>
     public IPAddress Client { get; }
 
-    /// <summary>Counts the connection's bytes; null if they are not limited.</summary>
+    /// <summary>The connection's byte counter; null if clients have no byte limit.</summary>
     public ClientByteCounter? Meter => _meter;
 
     /// <summary>The total number of bytes sent on the connection.</summary>
@@ -55,7 +55,8 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
     public override long UnflushedBytes => _transport.Output.UnflushedBytes;
 
     /// <summary>Inserts a <see cref="ClientPipeWriter"/> between a new connection and Kestrel.</summary>
-    /// <returns>The connection's permit, or null if the client has too many connections. Dispose of the permit when the connection ends.</returns>
+    /// <returns>A permit that counts against the client's connection limit; null if the client has reached that limit. Dispose of the permit when the
+    /// connection ends.</returns>
     public static IDisposable? Attach(ConnectionContext connection, SlowClientLimiter slowClients, ClientLimits limits, ActiveClientCounter recent)
     {
         ClientId client = ClientId.OfAddress((connection.RemoteEndPoint as IPEndPoint)?.Address);

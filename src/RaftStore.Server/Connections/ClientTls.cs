@@ -73,7 +73,8 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
         Task serving = next(connection);
         await serving.WaitAsync(distrusted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // Close gracefully, because the client may have a new certificate and must not lose requests. Abort after a timeout, because a stream may never end.
+        // Close gracefully, because the client may have a new certificate and must not lose requests. Abort the connection if it is still open after the
+        // timeout, because a streaming request may never end.
         if (!await EndsWithinAsync(IdleMs))
         {
             connection.Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>().RequestClose();

@@ -5,8 +5,8 @@ using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Limits the number of connections, and shares them fairly. At the limit, the address with the most connections loses one to make space for a new
-/// connection. A client that leaks connections therefore cannot lock out probes and other clients. Thread-safe.</summary>
+/// <summary>Limits the number of connections, and shares them fairly. At the limit, a new connection evicts a connection from the address that has the most. A
+/// client that leaks connections therefore cannot lock out health probes or other clients. Thread-safe.</summary>
 /// <param name="limit">The maximum number of connections.</param>
 /// <param name="source">A description of the limit's origin, for log messages.</param>
 internal sealed class ConnectionLimiter(int limit, string source, ILogger log)

@@ -1,7 +1,7 @@
 namespace RaftStore.Server.Connections;
 
-/// <summary>Decodes <c>Content-Length</c> for Kestrel, and replaces non-digits with a letter so that Kestrel rejects the value. Kestrel would otherwise accept
-/// a leading sign. RFC 9110 §8.6 forbids a sign, and other servers may interpret it differently.</summary>
+/// <summary>Decodes <c>Content-Length</c> for Kestrel, and replaces non-digits with a letter so that Kestrel rejects the value. By default, Kestrel accepts a
+/// length with a leading sign. RFC 9110 §8.6 forbids a signed length, and other servers may parse one differently than Kestrel does.</summary>
 internal sealed class ContentLengthHeaderEncoding : ASCIIEncoding
 {
     /// <inheritdoc/>

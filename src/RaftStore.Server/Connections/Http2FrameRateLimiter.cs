@@ -2,8 +2,8 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Limits HTTP/2 frames that cause work but carry no request, per connection (RFC 9113 §10.5). Request limits do not count these frames,
-/// and Kestrel accepts any number of them. This class reads only the frame headers; Kestrel validates the frames.</summary>
+/// <summary>Limits HTTP/2 frames that cause work but carry no request, per connection (RFC 9113 §10.5). Frames without a request bypass the request limits, and
+/// Kestrel does not limit them. This class reads only the frame headers; Kestrel validates the frames.</summary>
 /// <remarks>
 /// <code>
 ///  0  u24  bytes after this header, big-endian
@@ -25,15 +25,15 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
     private const byte PaddedFlag = 8;
     private const int MaxPaddingBytes = 256;
 
-    /// <summary>The size of a SETTINGS frame that contains every setting. A longer frame can only contain duplicates, so it is charged as several
+    /// <summary>The size of a SETTINGS frame that contains every setting. A longer SETTINGS frame must contain duplicate settings, so it counts as several
     /// frames.</summary>
     private const int MaxSettingsBytes = 64;
 
     /// <summary>The control frames that a client may always send per stream: a priority, a window update and a reset.</summary>
     private const int RepliesPerStream = 3;
 
-    /// <summary>The client may send one control frame for every this many bytes that the server sends. This ratio allows two window updates even for the
-    /// smallest DATA frame (10 bytes).</summary>
+    /// <summary>The client may send one control frame for every this many bytes that the server sends. The client can therefore respond to even the smallest
+    /// DATA frame (10 bytes) with two window updates.</summary>
     private const int SentBytesPerReply = 5;
 
     private readonly byte[] _header = new byte[HeaderBytes];
@@ -61,17 +61,17 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
         WindowUpdate = 8,
     }
 
-    /// <summary>True if the frames in the current second exceed the budget. <see cref="NoteGrpcCall"/> can make this property false again, because a gRPC
-    /// client's resets and unserved streams do not count.</summary>
-    /// <remarks>The budget lets a client open the maximum number of streams at once, before any of them is served.</remarks>
+    /// <summary>True if the frames in the current second exceed the rate limit. The property can become false again after <see cref="NoteGrpcCall"/>, because
+    /// resets and unserved streams are not counted for gRPC clients.</summary>
+    /// <remarks>The rate limit is high enough for a client to open all of its allowed streams at once.</remarks>
     public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
-    /// <summary>Records a valid request. Every new stream counts against the budget until this method is called for it, because Kestrel does not report
-    /// malformed streams. Thread-safe.</summary>
+    /// <summary>Records a valid request. Kestrel does not report malformed streams, so every new stream counts against the rate limit until its request is
+    /// recorded as valid. Thread-safe.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
 
-    /// <summary>Records that a gRPC call was admitted. After one admitted call, the client may cancel any number of calls. A cancelled call costs no more than
-    /// a completed call, and closing the connection would fail all the client's other calls. Thread-safe.</summary>
+    /// <summary>Records that a gRPC call was admitted. Once the server has admitted one gRPC call on a connection, the client may cancel any number of calls. A
+    /// cancelled call costs no more than a completed call, and closing the connection would fail all the client's other calls. Thread-safe.</summary>
     public void NoteGrpcCall() => _isGrpcClient = true;
 
     /// <summary>Counts the frames in the next bytes from the client. The bytes may begin or end in the middle of a frame.</summary>
@@ -129,7 +129,8 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
                 _unservedStreams++;
                 return false;
             case FrameType.Ping when !_readHasPing:
-                // Allow one ping per read. gRPC sends thousands of pings a second to measure the link, but waits for each response.
+                // Allow one PING frame per read from the socket. A gRPC client sends thousands of pings a second to measure the link, but waits for each
+                // response.
                 _readHasPing = true;
                 return false;
             case FrameType.Reset when stream > _lastStreamBeforeRead:

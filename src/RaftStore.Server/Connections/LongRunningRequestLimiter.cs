@@ -1,7 +1,7 @@
 namespace RaftStore.Server.Connections;
 
-/// <summary>Reserves an eighth of an HTTP/2 connection's streams for requests other than watches and lock waits. Otherwise waiting requests could use all
-/// streams, and block the unlock or write that they are waiting for. Thread-safe.</summary>
+/// <summary>Reserves an eighth of an HTTP/2 connection's streams for requests other than watches and lock waits. If watches and lock waits used every stream,
+/// the client could not send the write or unlock that they are waiting for. Thread-safe.</summary>
 /// <param name="maxStreams">How many streams the connection may have open.</param>
 internal sealed class LongRunningRequestLimiter(int maxStreams)
 {

@@ -10,7 +10,7 @@ internal sealed class PendingConnection : IDisposable
 {
     private readonly CancellationTokenRegistration _shutdown;
 
-    /// <summary>Adds itself to a new connection's features.</summary>
+    /// <summary>Creates the object, and registers it as a feature of the new connection.</summary>
     public PendingConnection(ConnectionContext connection)
     {
         connection.Features.Set(this);

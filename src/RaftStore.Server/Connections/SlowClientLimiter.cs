@@ -16,7 +16,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     private readonly Lock _gate = new();
     private readonly Dictionary<IPAddress, int> _countByClient = [];
 
-    /// <summary>The slow connections that still have the normal stall timeout.</summary>
+    /// <summary>The slow connections whose timeout has not been shortened yet.</summary>
     private readonly HashSet<ClientPipeWriter> _withLongTimeout = [];
     private int _count;
 
@@ -36,7 +36,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
         return new Problem(ProblemType.Overloaded, "This client has too many unread responses. Read those first, or try again later.");
     }
 
-    /// <summary>True if the client may take another permit. A client's permit count must be below the number of free permits.</summary>
+    /// <summary>True if the client may take another permit. A client may take a permit only while it holds fewer permits than remain free.</summary>
     public bool HasCapacity(IPAddress client)
     {
         lock (_gate)

@@ -32,7 +32,8 @@ internal static class ServerApp
     /// <summary>The minimum read-ahead, which is the size of one Kestrel buffer.</summary>
     private const int MinReadAheadBytes = 4 << 10;
 
-    /// <summary>On a node with little memory, the read-ahead is reduced so that this many unfinished requests fit into 1/16 of the memory.</summary>
+    /// <summary>The number of unfinished requests that must fit into 1/16 of the node's memory. On a node with little memory, Kestrel's read buffer is made
+    /// smaller to fit that many requests.</summary>
     private const int UnfinishedRequests = 2000;
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);

@@ -54,7 +54,8 @@ internal sealed class AccessControlMiddleware(
         return problem;
     }
 
-    /// <summary>The audit entry's action: the method and the path. Keys are omitted, because the entry has a separate field for them.</summary>
+    /// <summary>The audit entry's action: the method and the path. A key in the path is omitted, because the audit entry has a separate field for
+    /// keys.</summary>
     private static string ActionOf(HttpContext context, ApiRequest request) => request.Permission == RequiredPermission.Keys
         ? $"{context.Request.Method} {((RouteEndpoint)context.GetEndpoint()!).RoutePattern.RawText!.Split("/{")[0]}"
         : $"{context.Request.Method} {request.Target.Path}";

@@ -9,7 +9,8 @@ namespace RaftStore.Server.Middleware;
 /// <param name="Policy">The policy of the request's endpoint.</param>
 internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
 {
-    /// <summary>The permission that the request requires. Defaults to the endpoint's permission; a handler may require more.</summary>
+    /// <summary>The permission that the request requires, which is the endpoint's permission by default. A handler may require additional
+    /// permissions.</summary>
     public RequiredPermission Permission { get; init; } = Policy.Permission!.Value;
 
     /// <summary>The 405 error, if the path has endpoints only for other methods.</summary>
@@ -18,7 +19,7 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// <summary>Who sent the request.</summary>
     public Caller Caller { get; set; }
 
-    /// <summary>The fair queuing that lets a long response take turns with other requests; null until the caller is identified.</summary>
+    /// <summary>The scheduler that lets a long response take turns with other requests; null until the caller is identified.</summary>
     public FairQueuing? Fairness { get; set; }
 
     /// <summary>The idempotency key and the fence from the headers; null if there are none.</summary>
@@ -37,6 +38,6 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// budget that all clients share.</summary>
     public bool IsPublic => Permission == RequiredPermission.None || Caller.Refusal is not null;
 
-    /// <summary>Gets this feature from the context. The feature exists only after <see cref="ExactRoutingMiddleware"/> has run.</summary>
+    /// <summary>Gets the context's <see cref="ApiRequest"/>, which exists only after <see cref="ExactRoutingMiddleware"/> has run.</summary>
     public static ApiRequest Of(HttpContext context) => context.Features.GetRequiredFeature<ApiRequest>();
 }

@@ -2,8 +2,8 @@ using System.Net;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Buffers a request body. A body that arrives in a single read is copied once. Any other body is stored in pieces that are joined at the end, so
-/// memory is allocated only as data arrives. The caller can ask for free space in front of the body. Reusable, but not thread-safe.</summary>
+/// <summary>Buffers a request body. A body that arrives in a single read is copied once. A body that takes several reads is stored in pieces that are joined at
+/// the end, so memory is allocated only as data arrives. The caller can ask for free space in front of the body. Reusable, but not thread-safe.</summary>
 internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
 {
     /// <summary>The size of each piece in which a body is buffered. A piece is small enough to stay off the large object heap.</summary>

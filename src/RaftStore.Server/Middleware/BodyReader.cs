@@ -44,7 +44,8 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
             }
             else
             {
-                // With Expect: 100-continue, a rejected client sends no body. Close the connection, or its next request would be read as the body.
+                // With Expect: 100-continue, a rejected client sends no body. Close the connection, or the server would mistake the client's next request for
+                // the missing body.
                 context.Response.Headers.Connection = "close";
             }
 
@@ -99,7 +100,8 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
     }
 
     /// <summary>Removes Kestrel's limit for this body, because this class counts the bytes itself. Without a limit, Kestrel drains a rejected body for up to
-    /// five seconds. Draining lets a client that sends its whole body before reading receive the error response instead of a connection reset.</summary>
+    /// five seconds. Some clients send their whole body before they read the response. Because Kestrel drains the body, those clients get the error response
+    /// instead of a connection reset.</summary>
     private static void RemoveKestrelLimit(HttpContext context)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } feature)

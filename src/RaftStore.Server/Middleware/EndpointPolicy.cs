@@ -1,6 +1,7 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>The state that the node must be in to serve an endpoint. Each state implies all the states listed before it.</summary>
+/// <summary>The state that the node must be in to serve an endpoint. The values are cumulative: each one also requires the conditions of the earlier
+/// values.</summary>
 internal enum RequiredNodeState
 {
     /// <summary>Any state.</summary>
@@ -12,7 +13,7 @@ internal enum RequiredNodeState
     /// <summary>The node is not shutting down.</summary>
     Running,
 
-    /// <summary>The node has loaded its state machine, and is not quarantined.</summary>
+    /// <summary>The node has loaded its state machine, and is not quarantined (taken out of service because its state is corrupt).</summary>
     Serving,
 }
 
@@ -27,17 +28,17 @@ internal interface IErrorFormat
     string? OutcomeOf(HttpContext context);
 }
 
-/// <summary>The endpoint metadata that the middleware reads, set through <see cref="EndpointConventions"/>. All settings are in one object, so a request needs
-/// only one lookup.</summary>
+/// <summary>The endpoint metadata that the middleware reads, set through <see cref="EndpointConventions"/>. All of an endpoint's settings are in one object, so
+/// each request needs only one metadata lookup.</summary>
 internal sealed record EndpointPolicy
 {
-    /// <summary>The permission that the caller needs. The server does not start if an endpoint leaves this unset.</summary>
+    /// <summary>The permission that the caller needs. The server does not start if an endpoint declares no permission.</summary>
     public RequiredPermission? Permission { get; init; }
 
     /// <summary>The node state that the endpoint requires. If the node is not in the required state, the response is 503.</summary>
     public RequiredNodeState NodeState { get; init; } = RequiredNodeState.Serving;
 
-    /// <summary>The value of the label <c>route</c> in metrics, or of <c>method</c> for gRPC. Endpoints may share a name.</summary>
+    /// <summary>The endpoint's name in metrics: the <c>route</c> label for HTTP, or the <c>method</c> label for gRPC. Endpoints may share a name.</summary>
     public string MetricName { get; init; } = "other";
 
     /// <summary>Checks the length of a request body.</summary>
@@ -46,10 +47,12 @@ internal sealed record EndpointPolicy
     /// <summary>The format of the endpoint's errors; null for <c>application/problem+json</c>.</summary>
     public IErrorFormat? ErrorFormat { get; init; }
 
-    /// <summary>True if requests are neither rate-limited nor audited. An unmetered endpoint must be cheap and return no stored data.</summary>
+    /// <summary>True if requests are neither rate-limited nor audited. Set this flag only for endpoints that are cheap to serve and return no stored
+    /// data.</summary>
     public bool IsUnmetered { get; init; }
 
-    /// <summary>Authenticated callers with this permission are exempt from the rate limit. If null, the endpoint's admin permission (if any) is used.</summary>
+    /// <summary>The permission that exempts an authenticated caller from the rate limit. By default, callers are exempt if the endpoint requires an admin
+    /// permission and they have it.</summary>
     public RequiredPermission? RateLimitExemption { get; init; }
 
     /// <summary>True if <see cref="HostFilter"/> does not apply.</summary>
@@ -67,8 +70,8 @@ internal sealed record EndpointPolicy
     /// <summary>True if a request may wait for other requests, as watches and locks do.</summary>
     public bool IsLongRunning { get; init; }
 
-    /// <summary>True for an endpoint of etcd's API. Because etcd's clients do not retry a rejected write, a starting node delays their requests, and a stopping
-    /// node keeps serving them. Each request also extends the lifetime of its login token.</summary>
+    /// <summary>True for an endpoint of etcd's API. etcd's clients do not retry a rejected write. A node therefore delays etcd requests while it starts, and
+    /// keeps serving them while it stops. Each request also extends the lifetime of its login token.</summary>
     public bool IsEtcd { get; init; }
 
     /// <summary>True for a gRPC method.</summary>
@@ -98,7 +101,8 @@ internal static class EndpointConventions
     public static T AsLongRunning<T>(this T endpoint)
         where T : IEndpointConventionBuilder => endpoint.WithPolicy(policy => policy with { IsLongRunning = true });
 
-    /// <summary>Marks a health check or similar endpoint. Monitors may call the endpoint by any host name, at any rate and in any node state.</summary>
+    /// <summary>Marks a health check or similar endpoint. Monitoring systems may call the endpoint by any host name, at any rate and in any node
+    /// state.</summary>
     public static T AsProbe<T>(this T endpoint, bool isOnMetricsPort = true)
         where T : IEndpointConventionBuilder => endpoint.WithPolicy(
             policy => policy with { NodeState = RequiredNodeState.None, IsUnmetered = true, AllowsAnyHost = true, IsOnMetricsPort = isOnMetricsPort });

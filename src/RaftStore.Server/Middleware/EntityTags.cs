@@ -8,7 +8,7 @@ namespace RaftStore.Server.Middleware;
 /// <param name="Revision">The tag's revision; 0 means that the key does not exist.</param>
 internal readonly record struct EntityTag(bool IsGiven, bool IsAny, long Revision)
 {
-    /// <summary>True if the tag matches a key with the given mod revision. Pass 0 for a missing key.</summary>
+    /// <summary>True if the tag matches a key with the given mod revision. Pass a mod revision of 0 if the key does not exist.</summary>
     public bool Matches(long modRevision) => IsAny ? modRevision != 0 : modRevision == Revision;
 }
 

@@ -6,7 +6,7 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>Lets a request reach an endpoint only if the raw path and the method match exactly. Also creates the <see cref="ApiRequest"/>.</summary>
 /// <remarks>Endpoint routing ignores case and a trailing slash, and sees the path after Kestrel has decoded it and removed dot segments. Handlers and proxies,
-/// unlike routing, use the raw path. Without this check, routing and a handler could disagree about what <c>/v1/kv/../status</c> means.</remarks>
+/// unlike routing, use the raw path. Without this middleware, routing and a handler could disagree about what <c>/v1/kv/../status</c> means.</remarks>
 internal sealed class ExactRoutingMiddleware
 {
     private readonly RequestDelegate _next;
@@ -15,8 +15,8 @@ internal sealed class ExactRoutingMiddleware
     private readonly Endpoint _notOnMetricsPort;
     private readonly bool _hasMetricsPort;
 
-    /// <summary>Validates the endpoints. The host calls this at startup, before it listens.</summary>
-    /// <param name="fallbackFormat">The error format to try for a request with an unknown path.</param>
+    /// <summary>Validates the endpoints. The host calls this constructor at startup, before the server accepts connections.</summary>
+    /// <param name="fallbackFormat">The format of the 404 error for an unknown path, if the client expects that format.</param>
     /// <exception cref="InvalidOperationException">An endpoint has no permission or no HTTP method.</exception>
     public ExactRoutingMiddleware(RequestDelegate next, EndpointDataSource endpoints, IErrorFormat fallbackFormat, ServerSettings settings)
     {

@@ -4,7 +4,7 @@ namespace RaftStore.Server.Middleware;
 /// not.</summary>
 internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService node, CommonHeaders common)
 {
-    /// <summary>The name of the query parameter. The name is reserved on all endpoints.</summary>
+    /// <summary>The name of the query parameter that asks for a redirect. No endpoint may use this parameter name for anything else.</summary>
     public const string Parameter = "redirect";
 
     /// <summary>Redirects the request, or passes it on if this node is the leader or does not know the leader's address.</summary>

@@ -74,7 +74,7 @@ internal static class ProblemWriter
         return buffer.WrittenSpan.ToArray();
     }
 
-    /// <summary>True for every HTTP method that is not a safe method.</summary>
+    /// <summary>True for every HTTP method except GET, HEAD, OPTIONS and TRACE.</summary>
     public static bool IsWrite(string method) => !HttpMethods.IsGet(method) && !HttpMethods.IsHead(method) && !HttpMethods.IsOptions(method)
         && !HttpMethods.IsTrace(method);
 }

@@ -47,7 +47,8 @@ internal ref struct QueryReader(ReadOnlySpan<char> query)
         return null;
     }
 
-    /// <summary>Moves to the next parameter. Skips empty parameters (<c>&amp;&amp;</c>) and the parameter of <see cref="LeaderRedirectMiddleware"/>.</summary>
+    /// <summary>Moves to the next parameter. Skips empty parameters (<c>&amp;&amp;</c>) and the <c>redirect</c> parameter, which
+    /// <see cref="LeaderRedirectMiddleware"/> handles.</summary>
     public bool Next()
     {
         bool found = Move();
@@ -59,8 +60,8 @@ internal ref struct QueryReader(ReadOnlySpan<char> query)
         return found;
     }
 
-    /// <summary>Moves to the next parameter with that name.</summary>
-    /// <returns>False if there is none.</returns>
+    /// <summary>Moves to the next parameter with the given name.</summary>
+    /// <returns>False if no remaining parameter has the given name.</returns>
     public bool Seek(ReadOnlySpan<char> name)
     {
         bool found = Move();

@@ -7,8 +7,8 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Reads the credentials of an HTTP or gRPC request, and passes them to the <see cref="Authenticator"/>.</summary>
 internal sealed class RequestAuthenticator(Authenticator authenticator, Authorizer permissions, ServerSettings settings)
 {
-    /// <summary>Marks a request that a member forwards for a caller. A forwarded request gets no permissions from the forwarding member's
-    /// certificate.</summary>
+    /// <summary>Marks a request that a member forwards for a caller. The forwarding member's certificate is not used to authenticate a forwarded
+    /// request.</summary>
     public const string ProxiedHeader = "RaftStore-Proxied";
 
     /// <summary>The header in which etcd's clients send their token.</summary>
@@ -16,8 +16,8 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
 
     private const string Basic = "Basic ";
 
-    /// <summary>True if other machines can reach the node without a client certificate. A node that is exposed in this way serves only local clients until
-    /// authentication is enabled.</summary>
+    /// <summary>True if other machines can reach the node without a client certificate. Until authentication is enabled, a node that other machines can reach
+    /// without a certificate serves only local clients.</summary>
     private readonly bool _isOpenToOthers = settings is { IsInsecure: false, RequiresClientCertificates: false }
         && !settings.Listen.All(url => new Uri(url).IsLoopback);
 

@@ -3,9 +3,9 @@ using System.Net;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Limits the memory for partly received bodies. A body that stops arriving is aborted. If memory is short, the body that has stalled longest is
-/// aborted to make space for a new body. As a result, no client can hold memory by never finishing its request.</summary>
-/// <remarks>Kestrel's minimum data rate is not enough, because it is averaged from the start of the request. With only an average rate, a client could send
-/// almost a whole megabyte at once and then stall for 15 minutes.</remarks>
+/// aborted to make space for a new body. A client therefore cannot hold memory indefinitely by leaving its request unfinished.</summary>
+/// <remarks>Kestrel's minimum data rate is not enough, because it is averaged from the start of the request. If only the average rate were enforced, a client
+/// could send almost a whole megabyte at once and then stall for 15 minutes.</remarks>
 internal sealed class RequestBodyBudget : IDisposable
 {
     /// <summary>How many bytes must arrive to count as progress.</summary>
@@ -14,8 +14,8 @@ internal sealed class RequestBodyBudget : IDisposable
     /// <summary>How many times a new body waits for memory before it is refused. All retries together take less than a second.</summary>
     public const int MaxRetries = 3;
 
-    /// <summary>A body without progress for this long is aborted. Even a slow client that sends 10 kB/s makes progress (<see cref="StepBytes"/>) more than
-    /// twice a second.</summary>
+    /// <summary>A body without progress for this long is aborted. Even at only 10 kB/s, a client sends <see cref="StepBytes"/> bytes more than twice a
+    /// second.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>The stall timeout while other bodies are waiting for memory.</summary>
@@ -35,7 +35,7 @@ internal sealed class RequestBodyBudget : IDisposable
 
     /// <summary>Starts watching for stalled bodies.</summary>
     /// <param name="maxBytes">The maximum total memory of all bodies.</param>
-    /// <param name="isShortOfMemory">Returns true while memory is too low to admit another partly received body.</param>
+    /// <param name="isShortOfMemory">Returns true while the node is too low on memory to start buffering another body.</param>
     public RequestBodyBudget(long maxBytes, TimeProvider time, Func<bool> isShortOfMemory)
     {
         _maxBytes = maxBytes;
@@ -56,14 +56,15 @@ internal sealed class RequestBodyBudget : IDisposable
         }
     }
 
-    /// <summary>Computes the budget from the memory of the machine or container. The budget is 1/16 of that memory, up to 64 MiB. However, the budget is always
-    /// large enough for one body of the maximum length.</summary>
+    /// <summary>Computes the budget from the memory of the machine or container. The budget is 1/16 of the total memory, up to 64 MiB, but always has room for
+    /// one body of the maximum length.</summary>
     public static long MaxBytesFor(long memoryBytes) => Math.Max(Kv.HardLimits.MaxValueBytes + (1 << 20), Math.Min(memoryBytes / 16, 64L << 20));
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    /// <summary>Waits before the next attempt to reserve memory. The wait is long enough for a currently stalled body to time out.</summary>
+    /// <summary>Waits before the next attempt to reserve memory. During the wait, a stalled body reaches its timeout, so the next attempt can abort that
+    /// body.</summary>
     public Task WaitForRetryAsync() => Task.Delay(StallTimeoutUnderPressure, _time);
 
     /// <summary>Reserves memory for more of a body, if necessary by aborting another body.</summary>
@@ -128,7 +129,7 @@ internal sealed class RequestBodyBudget : IDisposable
     /// <summary>Stops tracking a body: it is complete, or its request has ended.</summary>
     public void Leave(PendingRequestBody body)
     {
-        // This check needs no lock, because only the request that owns the body adds it to the list.
+        // Checking whether the body is in the list needs no lock, because only the body's own request adds it.
         if (body.Node.List is not null)
         {
             lock (_gate)
@@ -158,8 +159,8 @@ internal sealed class RequestBodyBudget : IDisposable
             return slowest;
         }
 
-        // No body is stalled, so evict a body of the client that holds the most memory. The evicted client must hold more memory than the requesting client
-        // would hold after this reservation. Without this rule, two clients with equal shares would keep evicting each other.
+        // No body is stalled, so evict a body of the client that holds the most memory. Evict only if that client holds more memory than the requesting client
+        // would hold after its reservation. Two clients that hold equal amounts of memory therefore cannot keep evicting each other's bodies.
         (IPAddress client, long held) = _bytesByClient.MaxBy(entry => entry.Value);
         return held > _bytesByClient.GetValueOrDefault(newcomer.Client) + bytes ? _bodies.First(body => body.Client.Equals(client)) : null;
     }

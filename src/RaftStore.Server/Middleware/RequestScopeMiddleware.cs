@@ -8,7 +8,7 @@ using RaftStore.Server.Connections;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Wraps each request. Writes the error response, if any, and records the request in the metrics, the trace and the audit log.</summary>
-/// <remarks>These tasks share one middleware, because each middleware that awaits costs an allocation per request.</remarks>
+/// <remarks>One middleware handles errors, telemetry and auditing, because every additional async middleware costs an allocation per request.</remarks>
 internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService node, CommonHeaders common, RequestTelemetry telemetry, ILoggerFactory loggers)
 {
     private readonly ILogger _log = loggers.CreateLogger("RaftStore.Http");

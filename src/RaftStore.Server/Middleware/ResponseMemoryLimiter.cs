@@ -30,12 +30,13 @@ internal static class ResponseMemoryLimiter
     public static Problem? HoldOrRefuse(this MemoryLimiter responses, HttpContext context, long bytes)
         => Keep(responses, context, bytes, responses.TryAcquire(OwnerOf(context), bytes));
 
-    /// <summary>The memory to reserve for streaming items over the HTTP API. Returns 0 for short items, because <see cref="SlowClientLimiter"/> already
-    /// accounts for their buffers.</summary>
+    /// <summary>The memory to reserve for streaming items over the HTTP API. Returns 0 if all items are short, because <see cref="SlowClientLimiter"/> already
+    /// limits the memory that their buffers use.</summary>
     public static long BytesFor(int longestItemBytes) => longestItemBytes > ChunkBytes ? longestItemBytes : 0;
 
     /// <summary>Measures the page that a cursor will return, without copying values. Resets the cursor afterwards.</summary>
-    /// <param name="maxBytes">The limit for the keys and values together. The first item is included even if it exceeds the limit.</param>
+    /// <param name="maxBytes">The limit for the keys and values together. The page always includes its first item, even if that item alone exceeds the size
+    /// limit.</param>
     public static PageBounds Measure(this RangeCursor cursor, long maxBytes = long.MaxValue)
     {
         (int items, int longest, long bytes, int lastKeyBytes) = (0, 0, 0, 0);
@@ -69,9 +70,9 @@ internal static class ResponseMemoryLimiter
     public static ScanTimeSlice NextTimeSlice(this HttpContext context) =>
         context.Features.Get<ApiRequest>() is { Fairness: { } fairness } request ? fairness.NextTimeSlice(request.Caller) : default;
 
-    /// <summary>Waits in the fair queue before a large JSON body is parsed. Parsing a large body takes as much CPU time as one time slice of a range
-    /// scan.</summary>
-    /// <returns>Null, or the error to respond with. The body counts towards the queue's memory while it waits.</returns>
+    /// <summary>Waits for the request's turn (fair queuing) before a large JSON body is parsed. Parsing a large body is CPU-intensive, so it is scheduled like
+    /// one step of a long range scan.</summary>
+    /// <returns>Null, or the error to respond with. While the request waits, its body counts against the memory limit for queued requests.</returns>
     public static ValueTask<Problem?> WaitToParseAsync(this ApiRequest request, int bodyBytes) =>
         bodyBytes > ChunkBytes && request.Fairness is { } fairness ? fairness.FirstTimeSliceAsync(request.Call, bodyBytes) : default;
 

@@ -11,7 +11,7 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next) : GuardMiddlewa
     /// <summary>The header with a lock's name and fencing token.</summary>
     public const string FenceHeader = "RaftStore-Fence";
 
-    /// <summary>The header that acknowledges a session's results.</summary>
+    /// <summary>The header in which a client confirms that it has received the results of its session's writes.</summary>
     public const string AckHeader = "RaftStore-Session-Ack";
 
     /// <summary>True if a request may have the idempotency and fencing headers. These headers are allowed on writes to the store, but not on changes to members

@@ -9,7 +9,7 @@ internal static class Alarms
     /// <summary>The active alarms of a node. An alarm is active if puts are rejected for lack of space, or if the node's data is corrupt.</summary>
     public static IEnumerable<AlarmType> Of(NodeService node)
     {
-        // A single oversized value can set IsFull, so also require that the store is nearly full.
+        // IsFull alone does not raise the alarm, because a single oversized value can set IsFull while the store still has plenty of space.
         if (node.View is { } view && (view.Limits.IsReadOnly || (view.IsFull && QuotaUsage.Of(view, ownBytes: 0).IsNearlyFull)))
         {
             yield return AlarmType.Nospace;

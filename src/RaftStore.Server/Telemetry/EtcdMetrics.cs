@@ -14,7 +14,8 @@ internal static class EtcdMetrics
         Add("etcd_disk_backend_commit_duration_seconds", "raftstore_raft_apply_duration_seconds");
         Add("etcd_disk_wal_fsync_duration_seconds", "raftstore_log_sync_duration_seconds");
 
-        // The two database sizes are equal, because RaftStore has no fragmentation. Both sizes exclude history, which is dropped when puts need the space.
+        // The database's total size equals its size in use, because RaftStore has no fragmentation. The database size excludes old revisions, because they are
+        // dropped whenever puts need the space.
         Add("etcd_mvcc_db_total_size_in_bytes", "raftstore_quota_live_bytes");
         Add("etcd_mvcc_db_total_size_in_use_in_bytes", "raftstore_quota_live_bytes");
         Add("etcd_network_peer_round_trip_time_seconds", "raftstore_peer_round_trip_duration_seconds");

@@ -33,9 +33,10 @@ internal sealed class PrometheusExporter : IDisposable
         _listener.Start();
     }
 
-    /// <summary>Exports an instrument under a second name too. An alias costs nothing between scrapes.</summary>
+    /// <summary>Exports an instrument under a second name too. An alias is computed only during a scrape, so it adds no cost to recording
+    /// measurements.</summary>
     /// <param name="relabel">Converts the labels of the original instrument into the labels of the alias. No two series may map to the same labels.</param>
-    /// <exception cref="InvalidOperationException">The meter has no instrument named <paramref name="original"/>.</exception>
+    /// <exception cref="InvalidOperationException">The meter has no instrument with the name given in <paramref name="original"/>.</exception>
     public void AddAlias(string name, string original, Func<Tag[], Tag[]> relabel) =>
         _aliases.Enqueue(new MetricAlias(name, _families.Single(family => family.Name == original), relabel));
 

@@ -207,7 +207,7 @@ internal sealed class ServerMetrics(
 
     private MemoryUsage? Memory() => node.IsStarted ? memory.Measure(bodies.ArrivingBytes) : null;
 
-    /// <summary>Declares a metric with one series. The series is omitted while <paramref name="read"/> returns null.</summary>
+    /// <summary>Declares a metric with one series. The series is omitted whenever the <paramref name="read"/> callback returns null.</summary>
     private void Add(string name, string help, Func<double?> read) => Observe(name, help, () => read() is { } value ? [new(value)] : []);
 
     /// <summary>Declares a metric with one series for each value of a label.</summary>

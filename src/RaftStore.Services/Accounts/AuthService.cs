@@ -29,7 +29,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
 
     private static long NowMs => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>Reads the newest users, roles and tokens.</summary>
+    /// <summary>Performs a linearizable read of the users, roles and tokens.</summary>
     public async ValueTask<(AuthView? Rules, Problem? Problem)> ReadAsync(ServiceCallContext call)
     {
         ReadOutcome read = await store.ReadAsync(call, default);
@@ -37,7 +37,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
     }
 
     /// <summary>Changes users, roles and tokens.</summary>
-    /// <param name="decide">Decides what to change. Called again if another change was applied in the meantime.</param>
+    /// <param name="decide">Decides what to change. The callback runs again if a concurrent request changes the users, roles or tokens first.</param>
     /// <returns>The error, or null on success.</returns>
     public async ValueTask<Problem?> ChangeAsync(ServiceCallContext call, Func<AuthView, AuthDecision> decide)
     {
@@ -64,7 +64,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
             ChangeOutcome outcome = await store.WriteAsync(call, decision.Change);
             if (outcome.Problem?.Type != ProblemType.ConditionFailed)
             {
-                // Read before responding, so that this node has applied the change even if another node proposed it.
+                // Perform a linearizable read before responding, to ensure that this node has applied the change even if another node proposed it.
                 return outcome.Problem ?? (await ReadAsync(call with { Permission = RequiredPermission.None })).Problem;
             }
         }
@@ -82,7 +82,8 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
         => PutUserAsync(call, name, roles, condition, _ => password is null ? default : passwords.HashAsync(password));
 
     /// <summary>Creates or changes a user, with a password hash that the caller provides.</summary>
-    /// <param name="makeHash">Receives the existing user, if any. Returns the new hash, null to keep the current hash, or an error.</param>
+    /// <param name="makeHash">A callback that takes the existing user, if there is one. The callback returns the new hash, null to keep the current hash, or an
+    /// error.</param>
     public async ValueTask<Problem?> PutUserAsync(ServiceCallContext call, string name, IReadOnlyList<string>? roles, KvConditionKind condition,
         Func<AuthAccount?, ValueTask<(string? Hash, Problem? Problem)>> makeHash)
     {
@@ -95,8 +96,8 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
 
         (string? hash, Problem? unusable) = await makeHash(current!.FindUser(name));
 
-        // Proposing the change as Caller.Cluster is safe, because the callback authorizes the real caller. The change is applied only if the auth rules are
-        // still the ones that the callback checked.
+        // Proposing the change as Caller.Cluster is safe, because the callback authorizes the real caller. The change is applied only if the auth rules have
+        // not changed since the caller was authorized.
         return unusable ?? await ChangeAsync(call with { Caller = Caller.Cluster }, rules => (condition, rules.FindUser(name)) switch
         {
             _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthDecision(null, denied),
@@ -107,7 +108,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
         });
     }
 
-    /// <summary>Decides how to create or change a user.</summary>
+    /// <summary>Builds the change that creates or updates a user, or returns an error.</summary>
     /// <param name="hash">The hash of the new password; null to keep the current password.</param>
     /// <param name="roles">The new roles; null to keep the current roles.</param>
     public static AuthDecision ChangeUser(AuthView rules, string name, string? hash, IReadOnlyList<string>? roles)

@@ -24,14 +24,15 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>True if the caller used a machine token. The caller's name alone is ambiguous, because a token and a user may have the same name.</summary>
     public bool IsOfToken { get; init; }
 
-    /// <summary>True if the request may be part of a flood. The caller is either rate-limited, or anonymous while authentication is on.</summary>
+    /// <summary>True if the request may be part of an attempt to flood the audit log. The flag is set if the caller is being rate-limited, or is anonymous
+    /// while authentication is enabled.</summary>
     public bool MayBeFlood { get; init; }
 
     /// <summary>Whether a transaction's comparisons held; null for other requests.</summary>
     public bool? Succeeded { get; set; }
 
     /// <summary>Returns a wrapper around the permissions that records every key it checks.</summary>
-    /// <param name="revision">The revision that is read; 0 for none.</param>
+    /// <param name="revision">The store revision that the request reads; 0 for none.</param>
     public AccountPermissions Telling(AccountPermissions granted, long revision)
     {
         NoteRevision(revision);

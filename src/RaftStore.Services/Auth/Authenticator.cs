@@ -31,7 +31,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
             return (CallerOf(known, anonymous), null);
         }
 
-        // This node may not know a new user or password yet.
+        // Catch up with the leader first, because this node may not have applied a new user or password yet.
         if (host.Replica is { } replica)
         {
             await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs);
@@ -75,8 +75,8 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
         return new((known.Caller with { From = anonymous.From, Port = anonymous.Port }, null));
     }
 
-    /// <summary>Extends a login in the background. Each extension adds an extra 1/8 of the TTL, so that most requests do not have to write another extension to
-    /// the log.</summary>
+    /// <summary>Extends a login in the background. The token is extended by 1/8 more than its TTL, so that most later requests need not write another extension
+    /// to the Raft log.</summary>
     private void Extend(ValidatedToken known)
     {
         (long nowMs, long extendedMs) = (NowMs, Volatile.Read(ref known.ExtendedMs));
@@ -102,7 +102,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
             return (anonymous, null);
         }
 
-        // This node may not know a new token yet.
+        // If the token is unknown, catch up with the leader and look again, because the token may have just been created.
         TokenHash hash = TokenHash.Of(token);
         AuthView? rules = permissions.Rules;
         AuthAccount? account = Find(hash, out long expiresMs);
@@ -181,10 +181,11 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
     }
 
     /// <summary>A valid token.</summary>
-    /// <param name="Rules">The auth rules that validated the token. When the rules change, the node validates the token again.</param>
+    /// <param name="Rules">The users, roles and tokens against which this token was validated. When the auth rules change, the node validates the token
+    /// again.</param>
     private sealed record ValidatedToken(AuthView Rules, Caller Caller, UInt128 Hash, long ExpiresMs)
     {
-        /// <summary>The token's latest expiry time, including extensions that this node has proposed. A machine token is never extended.</summary>
+        /// <summary>When the token expires, counting any extensions that this node has proposed. A machine token is never extended.</summary>
         public long ExtendedMs;
     }
 }

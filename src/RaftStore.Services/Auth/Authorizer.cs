@@ -25,16 +25,17 @@ internal sealed class Authorizer(NodeHost host)
     /// <returns>Null if the caller has the required permission; otherwise the error.</returns>
     public Problem? Check(in ServiceCallContext call) => Check(call, Rules);
 
-    /// <summary>Checks a call against the cluster's newest auth rules. Use this for changes whose permissions the state machine does not check.</summary>
+    /// <summary>Checks a call against the cluster's newest auth rules. Call this method before any change for which the state machine performs no permission
+    /// check.</summary>
     public async ValueTask<Problem?> CheckNewestAsync(ServiceCallContext call, long deadlineMs) =>
         OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) ?? Check(call);
 
-    /// <summary>Records that this node has confirmed with a quorum that its state is current.</summary>
+    /// <summary>Records that a quorum has confirmed that this node is up to date.</summary>
     public void NoteCaughtUp() => _hasCaughtUp = true;
 
-    /// <summary>Checks that this node's auth rules are recent enough to authorize a stale read. If a restarted node's rules have authentication disabled, the
-    /// node must catch up first. Authentication may have been enabled while the node was down. A node with no leader, users or tokens need not catch up,
-    /// because its data was never protected.</summary>
+    /// <summary>Checks that this node's auth rules are recent enough to authorize a stale read. If authentication is disabled in a restarted node's local
+    /// state, the node must catch up before it serves stale reads. Authentication may have been enabled while the node was down. A node that has no leader is
+    /// exempt if it also has no users or tokens, because authentication has never protected its data.</summary>
     /// <returns>Null if this node's auth rules can be used.</returns>
     public Problem? CheckCaughtUp()
     {
@@ -44,7 +45,7 @@ internal sealed class Authorizer(NodeHost host)
     }
 
     /// <summary>Checks a call.</summary>
-    /// <param name="rules">The users and roles. Null if the node has loaded no data yet; every call is then allowed.</param>
+    /// <param name="rules">The users and roles. If the node has loaded no data yet, the rules are null and every call is allowed.</param>
     public static Problem? Check(in ServiceCallContext call, AuthView? rules)
     {
         if (call.Permission == RequiredPermission.None || rules is not { IsEnabled: true })
@@ -66,7 +67,7 @@ internal sealed class Authorizer(NodeHost host)
     /// <inheritdoc cref="OutcomeMapper.Denied"/>
     public static Problem Refuse(bool isAuthenticated) => OutcomeMapper.Denied(isAuthenticated);
 
-    /// <summary>The error for a caller whose credentials are no longer valid. etcd's clients log in again after this error.</summary>
+    /// <summary>The error for a caller whose credentials are no longer valid. On this error, etcd's clients log in again.</summary>
     public static Problem LoginEnded()
         => new(ProblemType.Unauthenticated, "The token is unknown or has expired. Log in again, or ask for a new one.") { IsTokenInvalid = true };
 

@@ -12,8 +12,8 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>The connection's remote port. The port distinguishes connections from the same address.</summary>
     public int Port { get; init; }
 
-    /// <summary>A hash of the connection. The hash is seeded per process, so a client cannot choose a port that shares the queues of another
-    /// connection.</summary>
+    /// <summary>A hash of the caller's address and port, which selects the request queues for the connection. The hash has a random seed per process, so a
+    /// client cannot deliberately collide with another connection.</summary>
     public int Connection => HashCode.Combine(From, Port);
 
     /// <summary>The revision of the password or token that the caller presented; see <see cref="AuthAccount"/>.</summary>
@@ -28,7 +28,7 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>The user name from a failed login; otherwise null.</summary>
     public string? Claimed { get; init; }
 
-    /// <summary>The authentication error, if the endpoint lets unauthenticated requests reach its handler; otherwise null.</summary>
+    /// <summary>Why authentication failed, or null. The error is set only for endpoints whose handlers receive unauthenticated requests.</summary>
     public Problem? Refusal { get; init; }
 
     /// <summary>True if the caller is authenticated.</summary>
@@ -43,7 +43,7 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>True if the password has changed since the caller logged in.</summary>
     public bool HasOldPassword(AuthView rules) => rules.IsEnabled && rules.Find(Account) is { } now && now.SecretRevision != SecretRevision;
 
-    /// <summary>The caller's current permissions. Used to recheck a stream that is already open.</summary>
+    /// <summary>The caller's current permissions. Open streams call this method to check that the caller still has access.</summary>
     public AccountPermissions PermissionsBy(AuthView rules) =>
         HasExpired || (!SurvivesPasswordChange && HasOldPassword(rules)) ? AccountPermissions.None : rules.PermissionsOf(Account);
 }

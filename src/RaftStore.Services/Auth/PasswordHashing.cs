@@ -24,8 +24,8 @@ internal sealed partial class PasswordHashing : IDisposable
     /// <summary>The maximum number of failed logins per minute from one address, across all users.</summary>
     private const int MaxAddressFailures = 100;
 
-    /// <summary>The maximum number of queued password checks per address. The same limit applies to the number of addresses with queued checks. Addresses are
-    /// served round-robin.</summary>
+    /// <summary>The maximum number of queued password checks per address. This constant also limits how many addresses may have password checks queued.
+    /// Addresses are served round-robin.</summary>
     private const int MaxWaiting = 1000;
 
     /// <summary>The maximum bcrypt cost, at which a hash takes about a second. etcd's default is 10.</summary>
@@ -84,7 +84,7 @@ internal sealed partial class PasswordHashing : IDisposable
     }
 
     /// <summary>True if the password was verified recently and is still current. The result is always false if the client's address has too many failed logins.
-    /// An attacker therefore cannot use the password cache to bypass the limits of <see cref="CheckAsync"/>.</summary>
+    /// An attacker cannot use the password cache to bypass the limits on failed logins in <see cref="CheckAsync"/>.</summary>
     public bool Remembers(AuthAccount account, string password, IPAddress? from)
     {
         (string, IPAddress) who = (account.Name, from ?? IPAddress.None);

@@ -28,7 +28,8 @@ internal enum RequiredPermission
     /// <summary>Any authenticated caller may call.</summary>
     Authenticated = 1 << 6,
 
-    /// <summary>The caller must be authenticated, and be allowed to read or write the requested keys. Each key is checked later, on access.</summary>
+    /// <summary>The caller must be authenticated, and be allowed to read or write the requested keys. The permission for each key is checked later, when the
+    /// key is accessed.</summary>
     Keys = 1 << 7,
 
     /// <summary>Combined with an admin permission, lets users without that permission act on their own account. The handler must check that the account belongs

@@ -5,20 +5,21 @@ namespace RaftStore.Services.Auth;
 /// <summary>The context of a call to a service: the caller, the required permission and the deadline.</summary>
 /// <param name="Caller">The sender of the request.</param>
 /// <param name="Permission">The permission that the route requires.</param>
-/// <param name="DeadlineMs">The deadline for the response, in milliseconds on the node's clock. The call ends earlier if the node's request timeout, measured
-/// from the start of the call, expires first.</param>
+/// <param name="DeadlineMs">The deadline for the response, in milliseconds on the node's clock. The node's request timeout also applies, so the call may end
+/// before this deadline.</param>
 internal readonly record struct ServiceCallContext(Caller Caller, RequiredPermission Permission, long DeadlineMs = long.MaxValue)
 {
     /// <summary>The idempotency key and fencing token of a write; null if there are none.</summary>
     public WriteGuard? Guard { get; init; }
 
-    /// <summary>True to keep waiting while no leader is known, as etcd does. The call waits at most the request timeout plus two election timeouts.</summary>
+    /// <summary>True to keep waiting while no leader is known, as etcd does. The wait is limited to the sum of the request timeout and two election
+    /// timeouts.</summary>
     public bool WaitsForLeader { get; init; }
 
     /// <summary>The audit entry that records which keys the call accesses; null if the call is not audited.</summary>
     public AuditEntry? Audit { get; init; }
 
-    /// <summary>True if the call renews a lease. Renewals do not queue behind ordinary requests.</summary>
+    /// <summary>True if the call renews a lease. Lease renewals have priority over ordinary requests.</summary>
     public bool IsRenewal { get; init; }
 
     /// <summary>The deadline of this call if it starts at the given time. The start time and the deadline are in milliseconds on the node's clock.</summary>

@@ -1,7 +1,7 @@
 namespace RaftStore.Services.Auth;
 
 /// <summary>The idempotency key and fencing token of a write. A guard can wrap any command, in addition to the command's own conditions.</summary>
-/// <param name="OnceKey">The idempotency key, or null. With a key, the write is applied only once even if it is sent several times.</param>
+/// <param name="OnceKey">The idempotency key, or null. A write with an idempotency key is applied only once, even if it is sent several times.</param>
 /// <param name="Acknowledged">The client has received the results of its session's writes up to this sequence number; 0 for none.</param>
 /// <param name="Lock">The lock that must still be held with the fencing token; null for none.</param>
 /// <param name="Token">The lock holder's fencing token.</param>

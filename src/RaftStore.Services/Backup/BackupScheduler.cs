@@ -9,18 +9,18 @@ namespace RaftStore.Services.Backup;
 /// <summary>Decides when this node takes a backup, archives changes and prunes, and reports failures. The scheduler exists only if <c>--backup-to</c> is
 /// set.</summary>
 /// <remarks>Progress is read from the backup target, so it survives a restart or a leader change. Normally the leader does the work. A follower takes over if
-/// its own backup target shows that the work is overdue (ADR 30). All work runs on one dedicated thread, so a target that hangs blocks nothing else. The public
-/// members are thread-safe.</remarks>
+/// the files in its own backup target show that a backup or an archive is overdue (ADR 30). All work runs on one dedicated thread, so a target that hangs
+/// blocks nothing else. The public members are thread-safe.</remarks>
 #pragma warning disable CA1001 // The thread may outlive the server if the target hangs, so only the thread disposes of anything.
 internal sealed class BackupScheduler
 #pragma warning restore CA1001
 {
     private const int MaxTickMs = 1000;
 
-    /// <summary>How often <see cref="BackupWriter.Watch"/> runs. The interval determines the precision of the timestamps of archived changes.</summary>
+    /// <summary>How often <see cref="BackupWriter.Watch"/> runs. The timestamps of archived changes are only as precise as this interval.</summary>
     private const int WatchIntervalMs = 100;
 
-    /// <summary>Before a follower takes over an overdue full backup, it waits for the expected upload time multiplied by this number.</summary>
+    /// <summary>A follower gives the leader this many times the expected upload time before it takes over an overdue full backup.</summary>
     private const int SlowestUpload = 10;
 
     /// <summary>The time without a response after which the target is considered unresponsive. Requests to S3 time out earlier, but a network file system may
@@ -51,7 +51,7 @@ internal sealed class BackupScheduler
     private ArchiveFile? _justVerified;
     private string? _loggedError;
 
-    // On a follower: the changes and the backup that the leader is expected to write, and since when each has been expected.
+    // The changes and the backup that this follower is waiting for the leader to write, each with the time when the wait began.
     private (long Revision, long SinceMs) _expectedChanges;
     private (ArchiveFile? After, long SinceMs)? _expectedBackup;
 
@@ -175,7 +175,8 @@ internal sealed class BackupScheduler
         }
     }
 
-    /// <summary>Runs a job if it is due. A failed job keeps its error until it succeeds or is no longer due, and is retried with exponential backoff.</summary>
+    /// <summary>Runs a backup job if the job is due. A failed job is retried with exponential backoff. The job's error is cleared when the job succeeds or is
+    /// no longer due.</summary>
     private void Attempt(BackupJob job)
     {
         if ((job != _list && _list.Error is not null) || (job.IsDue() && NowMs < job.RetryMs))
@@ -204,7 +205,7 @@ internal sealed class BackupScheduler
         }
         catch (KvInvariantException broken)
         {
-            // The memory is corrupt, so every further response could be wrong.
+            // Stop the node: its in-memory state is corrupt, so any further response could be wrong.
             _host.Fail(broken);
         }
         catch (Exception failure)
@@ -255,8 +256,8 @@ internal sealed class BackupScheduler
         bool hasNewTables = ChangeArchiveWriter.HashOfTables(view) != _writer.ArchivedTables;
         if (!_isLeader)
         {
-            // ArchivedTables is zero until this node writes to the target. Before its first write, the node cannot tell whether the users and settings are
-            // archived.
+            // ArchivedTables, the hash of the archived users and settings, is zero until this node first writes to the backup target. A node that has not
+            // written yet cannot tell whether the users and settings are already archived.
             return _stopping.IsCancellationRequested
                 ? archived < view.Revision || (hasNewTables && _writer.ArchivedTables != UInt128.Zero)
                 : archived < _expectedChanges.Revision && NowMs >= _expectedChanges.SinceMs + GraceMs;
@@ -295,8 +296,8 @@ internal sealed class BackupScheduler
         bool isUnscheduled = DateTime.UtcNow < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs);
         _justVerified = _writer.WriteBackup(ArchiveMeanwhile);
 
-        // Rate-limit unscheduled backups. Without a limit, repeated gaps in the archive could trigger so many backups that all older ones are pruned within
-        // minutes.
+        // Rate-limit unscheduled backups. A gap in the change archive triggers a backup, so repeated gaps could otherwise cause all older backups to be pruned
+        // within minutes.
         _nextUnscheduledMs = isUnscheduled ? NowMs + (_settings.BackupIntervalMs / 4) : _nextUnscheduledMs;
     }
 

@@ -18,8 +18,8 @@ internal sealed class BackupService(NodeHost host, Authorizer permissions, Serve
 
     private int _streams;
 
-    /// <summary>Captures the state, and passes it to <paramref name="send"/>.</summary>
-    /// <returns>Null, or why nothing was sent.</returns>
+    /// <summary>Captures the store's state, and passes it to the <paramref name="send"/> callback.</summary>
+    /// <returns>Null on success; otherwise the error that prevented the backup from being sent.</returns>
     public async ValueTask<Problem?> SendAsync(ServiceCallContext call, bool isStale, Func<CapturedState, Task> send)
     {
         try
@@ -35,7 +35,7 @@ internal sealed class BackupService(NodeHost host, Authorizer permissions, Serve
         }
         catch (KvInvariantException broken)
         {
-            // The memory is corrupt, so every further response could be wrong.
+            // Stop the node: its in-memory state is corrupt, so any further response could be wrong.
             host.Fail(broken);
             throw;
         }

@@ -17,19 +17,17 @@ namespace RaftStore.Services.Backup;
 /// <param name="stopping">Abandons a full backup.</param>
 internal sealed class BackupWriter(NodeHost host, ServerSettings settings, BackupArchive archive, ILogger log, CancellationToken stopping)
 {
-    /// <summary>The rate limit for archiving changes is this many times the rate limit for a full backup, because the archive must keep up with the
-    /// clients.</summary>
+    /// <summary>How many times faster changes may be archived than a full backup is written. Archiving must keep up with the clients' writes.</summary>
     private const int ChangesSpeedup = 4;
 
-    /// <summary>A backup must leave this much space free on the data disk. In addition, twice the store's size must stay free for the node's
-    /// snapshots.</summary>
+    /// <summary>A backup must leave this much space free on the data disk. The node's snapshots need additional free space: twice the store's size.</summary>
     private const long ReservedBytes = 256 << 20;
 
     private readonly ChangeTimeEstimator _clock = new();
     private volatile IReadOnlyList<ArchiveFile> _backups = [];
     private long _archived;
 
-    // The revision at which archiving stopped because the next changes were compacted. If this revision equals _archived, a full backup is needed.
+    // The revision at which archiving stopped because the next changes were compacted. A full backup is needed while _stuckAt equals _archived.
     private long _stuckAt;
 
     // Keeps unarchived changes in memory, even if a client compacts them.
@@ -47,8 +45,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// <summary>True if archiving needs a new full backup, because no backup exists yet or the next changes were compacted.</summary>
     public bool NeedsBackup => ArchivedRevision == Volatile.Read(ref _stuckAt);
 
-    /// <summary>True if no new full backup is needed, and this node's key file can read the newest backup. A restore uses a single key file for both the backup
-    /// and the changes after it.</summary>
+    /// <summary>True if changes can be archived: no new full backup is needed, and this node's encryption keys can read the newest backup. A restore uses a
+    /// single key file for both the backup and the changes after it.</summary>
     public bool CanArchive => !NeedsBackup && _backups is [.., var newest] && archive.CanRead(newest);
 
     /// <summary>The hash of the users and settings in the last file that this node wrote; see <see cref="ChangeArchiveWriter.HashOfTables"/>.</summary>
@@ -61,8 +59,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
 
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
-    /// <summary>Records the wall-clock time of the current revision. If the store's memory is nearly full, also closes the readers that retain compacted
-    /// versions. Call this method often.</summary>
+    /// <summary>Records the wall-clock time of the current revision. If the store's memory is nearly full, this method also closes any backup reader that keeps
+    /// compacted history in memory. Call this method often.</summary>
     public void Watch()
     {
         if (Replica.View is not { } view)
@@ -86,7 +84,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         NoteProgress();
         ArchiveFile[] backups = [.. archive.ListBackups(host.Cluster).Where(backup => backup.IsVerified)];
 
-        // If the newest backup has changed, do not trust _archived: the target may have been replaced by one that lacks this node's archived changes.
+        // Trust _archived only if the newest backup is still the same. The backup target may have been replaced, and may now lack this node's archived changes.
         long from = backups is not [.., var newest] ? 0 : _backups is [.., var known] && known == newest ? _archived : newest.Revision;
         long archived = from == 0 ? 0 : archive.Reach(host.Cluster, from, bytes => Pause(bytes / ChangesSpeedup, _unarchived));
         if (archived > Replica.View?.Revision && Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None && archived > Replica.View?.Revision)
@@ -100,8 +98,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         Volatile.Write(ref _archived, archived);
     }
 
-    /// <summary>Archives all changes after <see cref="ArchivedRevision"/>. If some of the changes are compacted, <see cref="CanArchive"/> becomes false
-    /// instead.</summary>
+    /// <summary>Archives all changes after <see cref="ArchivedRevision"/>. If some of the changes are already compacted, archiving stops and
+    /// <see cref="CanArchive"/> becomes false.</summary>
     public void WriteChanges()
     {
         long after = _archived;
@@ -155,7 +153,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         CheckSpace(view, view.UsedBytes);
         if (CanArchive)
         {
-            // Archive the pending changes first. Archiving may resume from the new backup's revision, which would skip any changes that are still pending.
+            // Archive the pending changes first. After the backup, archiving may continue from the backup's revision and skip all older changes.
             WriteChanges();
         }
 
@@ -224,13 +222,14 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         return unarchived;
     }
 
-    /// <summary>Captures a state with every acknowledged write. With a stale state, an isolated node's backups could displace newer backups.</summary>
+    /// <summary>Captures a state that includes every acknowledged write. If stale states were allowed, an isolated node could replace newer backups with
+    /// outdated ones.</summary>
     private CapturedState Capture() => OutcomeMapper.OfRead(Wait(Replica.ConfirmReadAsync(DeadlineMs))) is { } refused
         ? throw new BackupException(BackupError.Unavailable, refused.Detail.TrimEnd('.'))
         : Wait(Replica.CaptureAsync()) ?? throw new BackupException(BackupError.Unavailable, "this node is quarantined, overloaded or loading a snapshot");
 
-    /// <summary>Throws if the backup would fill the data directory's disk, which would stop writes. The backup target is assumed to be on the data disk if both
-    /// file systems have the same total size.</summary>
+    /// <summary>Throws if the backup would fill the data directory's disk, which would stop writes. If the backup target and the data directory report the same
+    /// total disk size, they are assumed to share a disk.</summary>
     private void CheckSpace(KvView view, long fileBytes)
     {
         string? existing = archive.Directory;
@@ -248,8 +247,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         }
     }
 
-    /// <summary>Sleeps to keep to <c>--backup-rate</c>. Many short pauses disturb requests less than a few long bursts.</summary>
-    /// <param name="reader">The reader in use. The pause is skipped if memory is low and the reader retains compacted versions.</param>
+    /// <summary>Sleeps long enough to stay within <c>--backup-rate</c>. Many short pauses disturb requests less than a few long bursts.</summary>
+    /// <param name="reader">The reader in use. The backup is not throttled if memory is low and this reader keeps compacted history in memory.</param>
     private void Pause(int bytes, KvReader? reader)
     {
         NoteProgress();

@@ -6,7 +6,7 @@ namespace RaftStore.Services.Errors;
 /// <summary>The only place that turns the outcome of a request into an error response.</summary>
 internal static class OutcomeMapper
 {
-    /// <summary>The retry delay for a write that exceeded a prefix quota. The delay is fixed, because the server cannot know when space will be
+    /// <summary>The retry delay for a write that exceeded a prefix quota. The retry delay is a constant, because the server cannot know when space will be
     /// freed.</summary>
     private const int QuotaRetrySeconds = 30;
 
@@ -104,7 +104,7 @@ internal static class OutcomeMapper
             "The session of this Idempotency-Key has ended, or the result of the request is forgotten: an earlier try may have been applied, this one was not. "
             + "Read the keys, then continue with a new session (POST /v1/sessions). To write without a session, use a key that is not NUMBER.NUMBER."),
 
-        // A forgotten result reuses its Version field as a flag: 1 means that the transaction's failure branch ran.
+        // With the status ResultForgotten, Version is 1 if the transaction's failure branch ran, and 0 otherwise.
         KvStatus.ResultForgotten => new Problem(ProblemType.ResultForgotten,
             result.Version == 0
                 ? $"This write was applied by revision {result.Revision}, but its response was too long to keep. Read the keys."

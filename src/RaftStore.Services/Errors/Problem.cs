@@ -14,8 +14,8 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// <summary>For a missing key: the revision at which the key was deleted, or 0 if history does not contain the deletion.</summary>
     public long DeletedRevision { get; init; }
 
-    /// <summary>The store's revision that the response refers to; null for this node's latest revision. A key reported as missing may exist at a later
-    /// revision.</summary>
+    /// <summary>The store's revision that the response refers to; null for this node's latest revision. For example, a "key not found" error is valid only as
+    /// of this revision.</summary>
     public long? StoreRevision { get; init; }
 
     /// <summary>True if an earlier attempt of the same write may have been applied.</summary>
@@ -24,7 +24,7 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// <summary>For 507: true if this node rejected the write before proposing it; false if the state machine rejected it.</summary>
     public bool IsOfThisNode { get; init; }
 
-    /// <summary>For 429, 503 and the quota of a prefix: how long the client should wait.</summary>
+    /// <summary>How long the client should wait before a retry. This delay is sent with status 429 or 503, and when a write exceeds a prefix quota.</summary>
     public int RetryAfterSeconds { get; init; } = 1;
 
     /// <summary>For 401: true if the caller presented a token that is not valid.</summary>

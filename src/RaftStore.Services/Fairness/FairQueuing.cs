@@ -6,14 +6,17 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Fairness;
 
-/// <summary>Assigns the requests of all APIs to priority levels. Each level limits concurrency in units called seats. Thread-safe.</summary>
+/// <summary>Assigns the requests of all APIs to priority levels. Each priority level has a concurrency limit, measured in seats; a small request takes one
+/// seat. Thread-safe.</summary>
 /// <remarks>See <c>docs/overload.md</c> and ADR 35.</remarks>
 internal sealed partial class FairQueuing : IDisposable
 {
-    /// <summary>The lowest concurrency limit, in seats. 256 small requests fill a group commit, and take a few milliseconds to apply.</summary>
+    /// <summary>The lowest concurrency limit, in seats (a small request takes one seat). A batch of 256 small requests fills a group commit, and takes a few
+    /// milliseconds to apply.</summary>
     private const long MinSeats = 256;
 
-    /// <summary>The highest concurrency limit, in seats. This limit allows 150,000 small requests per second at a commit latency of 200 ms.</summary>
+    /// <summary>The highest concurrency limit, in seats (a small request takes one seat). The highest limit allows 150,000 small requests per second at a
+    /// commit latency of 200 ms.</summary>
     private const long MaxSeats = 32 << 10;
 
     /// <summary>A scan is charged one unit of cost for this much CPU time.</summary>
@@ -52,12 +55,13 @@ internal sealed partial class FairQueuing : IDisposable
     /// <summary>All levels.</summary>
     public IReadOnlyList<PriorityLevel> Levels { get; }
 
-    /// <summary>Admits a write, or the ReadIndex of a linearizable read. The request either takes its seats now or is queued.</summary>
+    /// <summary>Admits a write, or the ReadIndex of a linearizable read. The request starts at once if the concurrency limit allows it, and is queued
+    /// otherwise.</summary>
     /// <param name="cost">See <see cref="RequestCost"/>.</param>
     /// <param name="bytes">The length of the command; 0 for a read.</param>
     public AdmissionTicket Admit(in ServiceCallContext call, long cost, int bytes)
     {
-        // The node's own writes are exempt from queuing. Internal writes only renew leases, or clean up after a request that was already admitted.
+        // The node's own writes are exempt from queuing. The node itself writes only to renew leases, or to clean up after a request that was already admitted.
         if (!_isEnabled || call.Caller.Account == AuthAccount.ClusterNumber)
         {
             return default;
@@ -69,8 +73,8 @@ internal sealed partial class FairQueuing : IDisposable
             ? null : new QueuedRequest(level, FlowOf(call.Caller), cost) { Bytes = bytes, MaxWaitMs = MaxWaitMs(call) }, seats);
     }
 
-    /// <summary>Waits until a long read may run its next time slice on the thread pool. The slice ends at the caller's next wait, so a request holds no seat
-    /// while it waits for a slow client.</summary>
+    /// <summary>Waits until a long read may run its next time slice on the thread pool. The time slice ends when the caller next waits, so waiting for a slow
+    /// client does not count against the concurrency limit.</summary>
     public ScanTimeSlice NextTimeSlice(in Caller caller) => new(IsPoolIdle() ? null : Scan(caller, maxWaitMs: null));
 
     /// <summary>Waits for a long read's first time slice. Unlike <see cref="NextTimeSlice"/>, this method may reject the request. Call this method only before
@@ -97,7 +101,7 @@ internal sealed partial class FairQueuing : IDisposable
             : $"the request waited {rejected.BacklogMs} ms for the share of {client} in the queue for {level}";
         return new Problem(ProblemType.RateLimited, $"This node is overloaded: {why}. This request changed nothing. Send fewer requests at once.")
         {
-            // Use the oldest request's time in the queue as an estimate of how long the queue needs to drain.
+            // Assume that draining the queue takes as long as its oldest request has waited.
             RetryAfterSeconds = 1 + (int)(rejected.BacklogMs / 1000),
         };
     }
@@ -118,8 +122,8 @@ internal sealed partial class FairQueuing : IDisposable
         "This node is overloaded, and rejects requests of {Client} in the queue for {Level}, {Rejected} so far. kvctl top shows who is waiting")]
     private static partial void LogRejected(ILogger logger, string client, string level, long rejected);
 
-    /// <summary>Limits queuing to 3/4 of the remaining time. Without this limit, a write could be proposed just before its deadline, and time out with an
-    /// unknown outcome.</summary>
+    /// <summary>A request may wait in the queue for 3/4 of the time until its deadline. A write that was proposed just before its deadline could time out with
+    /// an unknown outcome.</summary>
     private long MaxWaitMs(in ServiceCallContext call) => (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
 
     /// <summary>True if the caller may continue on its pool thread without queuing, because no other work is waiting for a thread.</summary>
@@ -146,7 +150,7 @@ internal readonly struct AdmissionTicket(FairQueuing fairness, QueuedRequest? qu
     }
 }
 
-/// <summary>The result of <see cref="FairQueuing.NextTimeSlice"/>. Await it once. Awaiting the default value completes at once.</summary>
+/// <summary>The result of <see cref="FairQueuing.NextTimeSlice"/>. Await it once. A <c>default</c> instance is already completed.</summary>
 internal readonly struct ScanTimeSlice(QueuedRequest? queued) : ICriticalNotifyCompletion
 {
     /// <summary>Used by <c>await</c>.</summary>

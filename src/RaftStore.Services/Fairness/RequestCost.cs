@@ -6,12 +6,12 @@ namespace RaftStore.Services.Fairness;
 /// <summary>Computes the cost of a write, in the seats of fair queuing. Writing one small key costs one seat.</summary>
 internal static class RequestCost
 {
-    /// <summary>How many bytes of a write cost one seat in fair queuing. Copying, replicating and syncing this many bytes takes about as long as applying one
-    /// key.</summary>
+    /// <summary>A write costs one seat (the unit of concurrency in fair queuing) for this many bytes. Copying, replicating and syncing this many bytes takes
+    /// about as long as applying one key.</summary>
     private const int BytesPerSeat = 2 << 10;
 
-    /// <summary>The estimated cost of a range operation, whose size is not known in advance. The lowest concurrency limit admits four range operations at a
-    /// time.</summary>
+    /// <summary>The estimated cost of a range operation, whose size is not known in advance. Even at the lowest concurrency limit, four range operations can
+    /// run at once.</summary>
     private const int RangeSeats = 64;
 
     /// <summary>Estimates the cost before the command is proposed.</summary>

@@ -15,10 +15,12 @@ internal static class HeldLocks
     /// <summary>The maximum number of claims listed per lock: the holder and ten waiters.</summary>
     private const int MaxClaims = 11;
 
-    /// <summary>The maximum number of locks, of leases and of leased keys that one request examines. This limit keeps a scan to a few milliseconds.</summary>
+    /// <summary>The maximum number of locks, of leases and of leased keys that one request examines. With this limit, a scan takes only a few
+    /// milliseconds.</summary>
     private const int MaxExamined = 50_000;
 
-    /// <summary>Finding the holder of an etcd lock reads its whole queue. A prefix with more keys than this is not treated as a lock.</summary>
+    /// <summary>The maximum queue length of an etcd lock, because finding the holder requires reading the whole queue. A prefix with more keys than this is not
+    /// treated as a lock.</summary>
     private const int MaxEtcdQueue = 1000;
 
     /// <summary>Lists the locks whose names begin with a prefix, up to a limit.</summary>

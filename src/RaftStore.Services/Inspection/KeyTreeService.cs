@@ -15,8 +15,8 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
 {
     internal const int MaxLargest = 20;
 
-    /// <summary>How long a result is cached, per key scanned. A scan of a million keys is cached for one minute, so scans use well below 1% of a
-    /// core.</summary>
+    /// <summary>A scan's result is cached for this duration multiplied by the number of keys scanned. The result for a million keys is cached for one minute,
+    /// so scans use well below 1% of a core.</summary>
     internal static readonly TimeSpan CachedPerKey = TimeSpan.FromMicroseconds(60);
 
     /// <summary>The maximum number of cached scan results, which is enough for a few open dashboards.</summary>
@@ -118,8 +118,7 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
         return first;
     }
 
-    /// <summary>Finds the end of a key's next level, which is the first slash after the prefix. If no slash follows the prefix, the level ends at the end of
-    /// the key.</summary>
+    /// <summary>Finds the end of the path segment that follows the prefix in a key. The segment ends at the next slash, or at the end of the key.</summary>
     private static (int Length, bool IsPrefix) LevelOf(ReadOnlySpan<byte> key, int prefixLength) =>
         key[prefixLength..].IndexOf((byte)'/') is >= 0 and int slash ? (prefixLength + slash + 1, true) : (key.Length, false);
 
@@ -128,8 +127,8 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
 
     private sealed record CachedPrefixUsage(byte[] Prefix, PrefixUsage Usage, long Timestamp);
 
-    /// <summary>Sums the sizes of sorted keys by subtree. The keys of a subtree are adjacent, so only the current subtree and the largest subtrees are
-    /// stored.</summary>
+    /// <summary>Sums the sizes of sorted keys by subtree. The keys of a subtree arrive consecutively, so the tracker needs totals only for the current subtree
+    /// and the largest ones so far.</summary>
     private sealed class LargestPrefixTracker(int prefixLength)
     {
         private readonly PriorityQueue<PrefixNode, long> _largest = new();

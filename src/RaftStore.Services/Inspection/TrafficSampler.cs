@@ -44,11 +44,12 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
     /// <summary>Sampling ends this long after the last <see cref="Read"/>.</summary>
     internal static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(15);
 
-    /// <summary>Above this request rate, only a random share of requests is sampled. A key with 1% of the load still gets 100 samples per window.</summary>
+    /// <summary>Above this request rate, only a random share of requests is sampled. A key that receives 1% of the requests is still sampled 100 times per
+    /// measurement window.</summary>
     internal const int MaxSamplesPerSecond = 2000;
 
-    /// <summary>The number of counters for keys, and for clients. These counters are enough to find every key or client with over 0.4% of the
-    /// accesses.</summary>
+    /// <summary>The number of counters for keys, and for clients. With this many counters, the sampler finds every key or client that accounts for over 0.4% of
+    /// the accesses.</summary>
     internal const int Counters = 256;
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;

@@ -48,7 +48,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// <param name="resumeOn">The thread on which the caller continues.</param>
     public PendingRead ReadAsync(ServiceCallContext call, ReadConstraints constraints, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
     {
-        // A read that waits for a future revision bypasses fair queuing, because it could occupy a seat for a long time.
+        // A read that waits for a future revision bypasses fair queuing, because it could use up part of the concurrency limit for a long time.
         bool needsSeat = !constraints.IsStale && constraints.MinRevision <= (View?.Revision ?? 0);
         AdmissionTicket admission = needsSeat ? fairness.Admit(call, cost: 1, bytes: 0) : default;
         return admission.Queued is { } queued
@@ -115,8 +115,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
 
     /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
     /// outcome.</summary>
-    /// <param name="isStale">True if a read-only transaction need not be linearizable.</param>
-    /// <param name="uncountedBytes">How many bytes of the encoded transaction are exempt from the size limit of <see cref="CheckTransactionAsync"/>.</param>
+    /// <param name="isStale">True to allow a read-only transaction to return stale data.</param>
+    /// <param name="uncountedBytes">The number of bytes that <see cref="CheckTransactionAsync"/> ignores when it checks the transaction's size.</param>
     public async ValueTask<ChangeOutcome> TransactAsync(ServiceCallContext call, KvTransaction transaction, bool isStale = false, int uncountedBytes = 0)
     {
         if (Check(transaction) is { } refused)
@@ -188,7 +188,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     }
 
     /// <summary>Raises the revision above any revision that another store could have issued, and compacts all history.</summary>
-    /// <param name="aboveRevision">The last known revision of the store that clients used before.</param>
+    /// <param name="aboveRevision">The last known revision of the other store, which the clients used before this one.</param>
     public async ValueTask<ChangeOutcome> BumpRevisionAsync(ServiceCallContext call, long aboveRevision)
     {
         ReadOutcome read = await ReadAsync(call, default);
@@ -231,7 +231,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     }
 
     /// <summary>If parts of the result must still be read from the store (deferred parts), attaches a reader for them.</summary>
-    /// <param name="before">A reader that was opened before the command was proposed. This reader keeps the data of the deferred parts in memory.</param>
+    /// <param name="before">A reader that was opened before the command was proposed. The open reader keeps the data in memory until the result has been
+    /// read.</param>
     private ChangeOutcome WithReader(in ChangeOutcome outcome, KvReader? before)
     {
         if (outcome.Problem is not null || !outcome.Result.HasDeferred)
@@ -291,8 +292,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         await WaitForRulesAsync(KvCommand.RulesFor(command.Span)) ? await ProposeWithinQuotaAsync(call, command, hasValues, ContinuationThread.ThreadPool)
             : new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.OldRules, default);
 
-    /// <summary>Waits briefly for the cluster to reach the needed rules version. If the store has never been written to, waits for the latest version instead,
-    /// so that a new cluster starts with the latest defaults.</summary>
+    /// <summary>Waits briefly for the cluster to reach the needed rules version. The first write to a new cluster waits for the latest rules version, so that
+    /// the cluster starts with the latest defaults.</summary>
     /// <returns>False if the cluster has not reached the required rules version.</returns>
     private async ValueTask<bool> WaitForRulesAsync(RulesVersion needed)
     {
@@ -382,7 +383,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         long stalenessMs = -1;
         if (constraints.IsStale)
         {
-            // Read FreshAsOfMs before the view, so that the response never understates the age of the data.
+            // Read the FreshAsOfMs timestamp first and the view second, so that the response never understates the age of the data.
             long freshAsOfMs = Replica.Status.FreshAsOfMs;
             stalenessMs = freshAsOfMs < 0 ? ReadOutcome.UnknownAge : Math.Max(0, host.Clock.NowMs - freshAsOfMs);
         }

@@ -11,7 +11,7 @@ namespace RaftStore.Services.Keys;
 /// <param name="written">Completes with the replica's result.</param>
 /// <param name="refused">The error if the write was rejected before it was proposed; otherwise null.</param>
 /// <param name="audit">The audit entry that records the revision, or null.</param>
-/// <param name="admission">The seats that the write holds until it ends.</param>
+/// <param name="admission">The write's fair queuing ticket, which is held until the write completes.</param>
 /// <remarks>This struct is used instead of an async method, which would allocate memory for each write.</remarks>
 internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem? refused = null, AuditEntry? audit = null, AdmissionTicket admission = default)
 {

@@ -7,7 +7,8 @@ namespace RaftStore.Services.Keys;
 /// <param name="MinRevision">The read waits until this node has reached this revision; 0 for none.</param>
 /// <param name="MaxStalenessMs">How old a stale read may be, in milliseconds; null for any age.</param>
 /// <param name="Revision">The revision to read; null for the latest.</param>
-/// <param name="Continues">True if the read fetches a later page of a list. <paramref name="Revision"/> is then the revision of the earlier pages.</param>
+/// <param name="Continues">True if the read fetches a later page of a list. For a later page, <paramref name="Revision"/> is the revision at which the first
+/// page was read.</param>
 /// <remarks>The default is a linearizable read of the latest revision.</remarks>
 internal readonly record struct ReadConstraints(bool IsStale, long MinRevision = 0, long? MaxStalenessMs = null, long? Revision = null, bool Continues = false)
 {
@@ -26,11 +27,12 @@ internal readonly record struct ReadOutcome(KvView? View, Problem? Problem) : ID
     /// <summary>The value of <see cref="StalenessMs"/> if this node has not yet received a message from a leader.</summary>
     public const long UnknownAge = long.MaxValue;
 
-    /// <summary>An upper bound on a stale read's age, in milliseconds; -1 for a linearizable read. The age is set even if the read is refused as too
+    /// <summary>An upper bound on a stale read's age, in milliseconds; -1 for a linearizable read. This property is set even if the read is refused as too
     /// stale.</summary>
     public long StalenessMs { get; init; } = -1;
 
-    /// <summary>The open reader for <see cref="View"/>. Set only if the read succeeded and <see cref="ReadConstraints.ReadsKeys"/> was true.</summary>
+    /// <summary>The open reader for <see cref="View"/>. The reader is null unless the read succeeded and <see cref="ReadConstraints.ReadsKeys"/> was
+    /// true.</summary>
     public KvReader? Reader { get; init; }
 
     /// <inheritdoc/>

@@ -5,11 +5,11 @@ using RaftStore.Services.Keys;
 namespace RaftStore.Services.Leases;
 
 /// <summary>Batches lease renewals. Renewals that arrive while one batch is in flight share the next log entry. If the waiting renewals do not fit into one
-/// entry, the connections take turns. Taking turns prevents one connection's flood of renewals from making other clients' leases expire.</summary>
+/// entry, the connections take turns. A flood of renewals on one connection therefore cannot make other clients' leases expire.</summary>
 /// <param name="renewAsync">Renews these leases, at most <see cref="RenewLeasesCommand.MaxCount"/>, and returns one result part per lease.</param>
 internal sealed class LeaseRenewalBatcher(Func<long[], Task<ChangeOutcome>> renewAsync)
 {
-    /// <summary>How long the next batch waits for the previous batch's result. Without this timeout, a lost batch would block renewals until its
+    /// <summary>How long the next batch waits for the previous batch's result. Without this timeout, one lost batch would block all renewals until that batch's
     /// deadline.</summary>
     private static readonly TimeSpan LongestWait = TimeSpan.FromMilliseconds(50);
 
@@ -91,7 +91,7 @@ internal sealed class LeaseRenewalBatcher(Func<long[], Task<ChangeOutcome>> rene
         }
         catch (Exception exception)
         {
-            // Pass the exception to every caller. Each caller reports the exception like any other unexpected error.
+            // Pass the exception to every caller, to be reported as an unexpected error.
             batch.ForEach(renewal => renewal.Caller.TrySetException(exception));
         }
     }

@@ -22,7 +22,8 @@ internal sealed class LeaseService(NodeHost host, KvService store, Authorizer pe
             Problem? refused = OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(store.DeadlineOf(call)))
                 ?? (View is { } newest ? CheckRenewal(call.Caller, newest, id) : OutcomeMapper.Loading());
 
-            // Propose a request that has a write guard even if the lease is gone. The request may be a retry, which must get its original result.
+            // If the request has an idempotency key or a fencing token, propose it even if the lease is gone. The request may be a retry, which must get its
+            // original result.
             if (refused is not null && (refused.Type != ProblemType.LeaseNotFound || call.Guard is null))
             {
                 return new ChangeOutcome(default, refused);

@@ -14,7 +14,7 @@ internal sealed class ClientByteCounter(ClientLimits limits, ClientId client)
     /// <summary>Counts bytes that were sent.</summary>
     public void Sent(long bytes) => limits.CountBytes(Client, bytes);
 
-    /// <summary>Counts what has arrived since the last read.</summary>
+    /// <summary>Counts the bytes that have arrived since the last read.</summary>
     public void Received(ReadOnlySequence<byte> buffer)
     {
         limits.CountBytes(Client, buffer.Length - _unread);
@@ -22,7 +22,7 @@ internal sealed class ClientByteCounter(ClientLimits limits, ClientId client)
         _unread = buffer.Length;
     }
 
-    /// <summary>Records how much of the last read was consumed. The next read returns the remaining bytes again.</summary>
+    /// <summary>Records how much of the last read was consumed. Unconsumed bytes appear again in the next read, and must not be counted twice.</summary>
     public void Consumed(SequencePosition upTo)
     {
         _unread = _last.Slice(upTo).Length;

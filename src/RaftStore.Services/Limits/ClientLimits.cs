@@ -11,8 +11,8 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
     /// <summary>The token bucket is refilled this often, in milliseconds, so that a client is not blocked for a whole second.</summary>
     private const int PeriodMs = 100;
 
-    /// <summary>The rate limit for unauthenticated HTTP/2 streams. An unfinished stream holds about 6 KiB for 5 to 15 s, even if it is rejected, so one address
-    /// can tie up at most 45 MiB.</summary>
+    /// <summary>The rate limit for unauthenticated HTTP/2 streams. Even a rejected stream holds about 6 KiB of memory for 5 to 15 s if the client never
+    /// finishes it. At this rate limit, one address can tie up at most 45 MiB.</summary>
     private const int UnauthenticatedStreamsPerSecond = 500;
 
     private readonly PartitionedRateLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));
@@ -61,11 +61,11 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
         }
     }
 
-    /// <summary>Counts an open connection until the result is disposed of.</summary>
+    /// <summary>Counts a connection against the client's limit, until the returned object is disposed of.</summary>
     /// <returns>Null if the client has too many connections.</returns>
     public IDisposable? TakeConnection(ClientId client) => Take(_connections, client);
 
-    /// <summary>Counts a watch until the result is disposed of.</summary>
+    /// <summary>Counts a watch against the client's limit, until the returned object is disposed of.</summary>
     /// <returns>Null if the client has too many watches.</returns>
     public IDisposable? TakeWatch(ClientId client) => Take(_watches, client);
 

@@ -5,7 +5,7 @@ using RaftStore.Services.Auth;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>This node's own limit for the size of the store, <c>--quota</c> (ADR 24). A node cannot refuse a committed write, so it enforces the limit by
+/// <summary>This node's own limit for the size of the store, <c>--quota</c> (ADR 24). A node cannot refuse a committed write, so it enforces its quota by
 /// making the whole cluster read-only. The cluster stays read-only until an operator allows writes again.</summary>
 internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<NodeQuota> log)
 {
@@ -14,14 +14,14 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
 
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
-    /// <summary>True if the store's size on this node plus <c>moreBytes</c> exceeds the quota. Always false on a read replica, because a replica must not make
-    /// the cluster read-only.</summary>
+    /// <summary>True if the store's size on this node plus <c>moreBytes</c> exceeds the quota. A read replica always returns false, because its quota must not
+    /// make the cluster read-only.</summary>
     public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes
         && !host.IsReadReplica;
 
     /// <summary>Rechecks <see cref="IsExceeded"/> on the newest state, in case keys were just deleted. If the store is full, makes it read-only.</summary>
-    /// <returns>True if this node must reject the write. False if the write should be proposed: either it may fit, or the store is already read-only. A
-    /// proposed write is accepted or rejected by the state machine, which alone can recognize a retry or evaluate a transaction.</returns>
+    /// <returns>True if this node must reject the write. False if the write should be proposed, because it may fit in the quota or because the store is already
+    /// read-only. The state machine decides on each proposed write, because only the state machine can recognize a retry or evaluate a transaction.</returns>
     public async Task<bool> EnforceAsync(int moreBytes)
     {
         Replica replica = host.StartedReplica;

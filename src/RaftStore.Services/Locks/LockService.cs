@@ -12,13 +12,13 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     /// <summary>How often the first waiter checks whether the lock is free, in milliseconds.</summary>
     private const int NextPollMs = 5;
 
-    /// <summary>How often the waiters behind the first one check the lock, in milliseconds.</summary>
+    /// <summary>How often a waiter checks the lock if it is not first in the queue, in milliseconds.</summary>
     private const int OthersPollMs = 250;
 
     private readonly LockWaiters _waiters = new(host);
 
-    /// <summary>Creates a claim that ends only when its lease ends. The claim gets ticket 0, so no <see cref="LeaveLockCommand"/> can remove it. Neither a
-    /// broken connection nor a delayed duplicate of the request can release the lock.</summary>
+    /// <summary>Creates a claim (a place in the lock's queue) that ends only when its lease ends. A <see cref="LeaveLockCommand"/> cannot remove the claim,
+    /// because the claim's <c>Ticket</c> is 0. Neither a broken connection nor a delayed duplicate of the request can release the lock.</summary>
     /// <returns>The claim or an error. The claim's fencing token is 0 if it does not hold the lock yet.</returns>
     public async ValueTask<(LockClaim? Claim, Problem? Problem)> ClaimDetachedAsync(ServiceCallContext call, AcquireLockCommand request, bool waits)
     {
@@ -27,7 +27,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
             ? (null, refused) : (new LockClaim(request.Name, request.Owner, asked.Result.Lease!.Value.Id, Ticket: 0, asked.Result.Version), null);
     }
 
-    /// <summary>Waits until a detached claim holds its lock. Waiting writes nothing, and does not renew the claim's lease.</summary>
+    /// <summary>Waits until the lock is granted to a claim that <see cref="ClaimDetachedAsync"/> created. This method writes nothing, and does not renew the
+    /// claim's lease.</summary>
     /// <returns>The fencing token or an error. The token is 0 if the wait ended without the lock.</returns>
     public async ValueTask<(long Token, Problem? Problem)> WaitForTurnAsync(
         ServiceCallContext call, string name, long lease, TimeSpan wait, CancellationToken caller)
@@ -55,7 +56,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
         bool isOnce = call.Guard?.OnceKey is not null;
         if (isOnce)
         {
-            // Every retry with this idempotency key gets the result of this first write, even if the claim has ended by then.
+            // A retry with the same idempotency key gets the original result, even if the caller no longer holds or waits for the lock.
             ChangeOutcome first = await store.WriteAsync(call, request with { Waits = waitMs > 0 });
             if (first.Problem is { } used)
             {
@@ -83,7 +84,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
             LockClaim claim = new(request.Name, request.Owner, asked.Result.Lease!.Value.Id, request.Ticket, asked.Result.Version);
 
-            // Drop the request's write guard, which applies only to the write that joined the lock's queue.
+            // Drop the request's idempotency key and fencing token, which apply only to the write that joined the lock's queue.
             call = call with { Guard = null };
             if (claim.Token > 0)
             {
@@ -149,7 +150,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     }
 
     /// <summary>Waits until a claim holds its lock, and renews the claim's lease meanwhile.</summary>
-    /// <returns>The token, or 0 on timeout or cancellation. Null if the request must be repeated, because the claim is lost or unconfirmed.</returns>
+    /// <returns>The token, or 0 on timeout or cancellation. Null if the lock request must be proposed again, to rejoin the queue or to take over a place shared
+    /// with another request.</returns>
     private async Task<long?> WaitAsync(ServiceCallContext call, LockClaim claim, long ttlMs, long endMs, CancellationToken end)
     {
         for (long renewMs = host.Clock.NowMs + (ttlMs / 3); !end.IsCancellationRequested && host.Clock.NowMs < endMs;)
@@ -163,7 +165,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
                 // that the holder starts with a full TTL.
                 ChangeOutcome renewed = await leases.RenewAsync(call with { Caller = Caller.Cluster }, claim.Lease);
 
-                // Check the claim too: a lease with attached keys still exists after its claim has ended.
+                // Also check that the caller is still in the lock's queue: if the lease has keys attached, the lease outlives the claim.
                 bool isClaimGone = renewed.Problem is null && host.StartedReplica.View?.Table<LocksView>().Find(claim.Name, claim.Lease) is null;
                 if (isClaimGone || renewed.Problem?.Type == ProblemType.LeaseNotFound)
                 {
@@ -172,8 +174,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
                 if (renewed.Problem is null && token > 0)
                 {
-                    // Requests with the same owner share a claim. Returning null makes AcquireAsync propose this request again, so that this request takes over
-                    // the shared claim. Without the takeover, cancelling another request of the same owner could release the lock.
+                    // Requests with the same owner share one place in the lock's queue, so cancelling another such request could release the lock. Return null,
+                    // so that AcquireAsync proposes this request again and makes it the only one that can remove the claim.
                     return claim.Owner.Length > 0 ? null : token;
                 }
 

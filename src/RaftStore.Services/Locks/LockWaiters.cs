@@ -2,8 +2,8 @@ using RaftStore.Node;
 
 namespace RaftStore.Services.Locks;
 
-/// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock. Every entry that grants a lock creates a revision, so a
-/// single loop can serve all requests by watching for new revisions. The loop runs only while requests wait. Thread-safe.</summary>
+/// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock. Granting a lock always creates a revision, so one loop
+/// that watches for new revisions can wake all waiting requests. The loop runs only while requests wait. Thread-safe.</summary>
 internal sealed class LockWaiters(NodeHost host)
 {
     /// <summary>How often the loop checks whether any request still waits, in milliseconds.</summary>

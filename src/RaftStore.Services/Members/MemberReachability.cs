@@ -25,9 +25,8 @@ internal sealed class MemberReachability(NodeHost host)
             : TooOld(found);
     }
 
-    /// <summary>Checks that a new member may replace an existing member. The old member must be down. The new node need not be
-    /// running yet, because it cannot join until the old member's name is free. If a node responds at the new address, that node must be the new
-    /// member.</summary>
+    /// <summary>Checks that a new member may replace an existing member. The old member must be down. The new node does not have to be running yet: it could
+    /// not join anyway while the old member still has the name. If a node responds at the new address, that node must be the new member.</summary>
     public async ValueTask<Problem?> CheckReplacementAsync(NewMember added, NodeId replaced)
     {
         Configuration members = host.StartedReplica.Status.Configuration;
@@ -71,8 +70,9 @@ internal sealed class MemberReachability(NodeHost host)
         _ => null,
     };
 
-    /// <summary>The error for an operator who adds a member whose name is taken. Returns null if a node itself asks to join. If a joining node's name is taken,
-    /// the node is usually that same member after a restart. An error about the node's address is then more useful.</summary>
+    /// <summary>The error for an operator who adds a member whose name is taken. Returns null if the request comes from the joining node and not from an
+    /// operator. A node that joins under an existing member's name is usually that member, restarted. For a restarted member, an error about the address is
+    /// more useful than one about the name.</summary>
     private Problem? NameTaken(NewMember added) => added.Instance == 0 && host.StartedReplica.Status.Configuration.Members.FirstOrDefault(
         member => string.Equals(member.Name, added.Name, StringComparison.Ordinal)) is { } present
         ? new Problem(ProblemType.MemberConflict,
@@ -86,8 +86,8 @@ internal sealed class MemberReachability(NodeHost host)
             $"The build of {found.Name} is too old: the cluster uses rules version {active:D}. Install the members' version of RaftStore on {found.Name}.")
         : null;
 
-    /// <summary>The error for replacing a live member. With fewer than three voters, the old member must keep running, because the change needs it for a
-    /// quorum.</summary>
+    /// <summary>The error for replacing a live member. In a cluster of one or two voters, the member being replaced must keep running, because there is no
+    /// quorum without it.</summary>
     private static Problem Alive(string name, Configuration members) => new(ProblemType.MemberConflict, members.Voters.Length > 2
         ? $"{name} is alive: stop it first. ?force=true replaces it anyway."
         : $"{name} is alive, and the new member needs its data. Leave it running, and use ?force=true with another address.");

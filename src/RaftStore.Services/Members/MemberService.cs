@@ -31,7 +31,7 @@ internal sealed record NewMember(string Name, string Peer, string? Client, bool 
     public LearnerAddition ToAddition(NodeId replaces) =>
         new(Name, Peer, Client ?? "", AutoPromote, replaces, Instance) { Zone = Zone, LeaderPriority = LeaderPriority, IsReadReplica = IsReadReplica };
 
-    /// <summary>Builds a membership change that applies these settings to an existing member.</summary>
+    /// <summary>Builds a membership change that gives an existing member this record's name, addresses and other settings.</summary>
     public MemberUpdate ToUpdate(NodeId id) =>
         new(id, Peer, Client, Instance == 0 ? null : Instance) { Name = Name, Zone = Zone, LeaderPriority = LeaderPriority, MakesReadReplica = IsReadReplica };
 }
@@ -46,7 +46,7 @@ internal readonly record struct MemberChangeOutcome(AdminOutcome Outcome, Config
 /// <summary>Adds, moves, removes, promotes and repairs members, and transfers leadership, for every API. The node must be bootstrapped.</summary>
 internal sealed class MemberService(NodeHost host, Authorizer permissions, ServerSettings settings)
 {
-    /// <summary>How long a request waits for a repair before it returns the progress instead. The wait is much shorter than a client's timeout.</summary>
+    /// <summary>How long a request waits for a repair before it returns the progress instead. The value is well below a client's timeout.</summary>
     private const int RepairWaitMs = 2000;
 
     private readonly MemberReachability _reachability = new(host);
@@ -55,9 +55,9 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
 
     private Configuration Members => Replica.Status.Configuration;
 
-    /// <summary>Finds a member by id or name. During a replacement, the old voter and the new learner share a name. A shared name refers to the voter in a
-    /// replace request, and to the learner in any other request. Use an id to select a specific member.</summary>
-    /// <returns>Null, or the error if there is no such member.</returns>
+    /// <summary>Finds a member by id or name. During a replacement, the old voter and the new learner share a name. If a voter and a learner share a name, a
+    /// request to replace a member selects the voter, and any other request selects the learner. Use an id to select a specific member.</summary>
+    /// <returns>An error if the member does not exist; otherwise null.</returns>
     public Problem? Find(string text, out NodeId id, bool meansVoter = false)
     {
         Configuration members = Replica.Status.Configuration;
@@ -69,7 +69,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         return id.IsNone ? new Problem(ProblemType.MemberNotFound, $"The cluster has no member with the id or name {text}: GET /v1/cluster lists them.") : null;
     }
 
-    /// <summary>True if a member was added by its peer address alone. A member added without a name uses its peer address as its name until it
+    /// <summary>True if the member was added with a peer address but no name. A member added without a name uses its peer address as its name until it
     /// starts.</summary>
     public static bool IsNameless(Member member) => member.Name == member.PeerAddress;
 
@@ -98,7 +98,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
 
     /// <summary>Handles a node's own request to join. First removes any dead read replica with the same name or address. Removing a read replica needs no
     /// operator, because read replicas take no part in elections or commits.</summary>
-    /// <param name="rejoins">True if the joining node may replace a voter or a learner, and not just a read replica; see <see cref="RejoinAsync"/>.</param>
+    /// <param name="rejoins">True to let the joining node replace a voter or a learner; see <see cref="RejoinAsync"/>. A read replica can be replaced
+    /// regardless of this parameter.</param>
     public async ValueTask<MemberChangeOutcome> JoinAsync(ServiceCallContext call, NewMember added, bool rejoins, bool force)
     {
         // Only a read replica may take over a read replica's name. Without this rule, a replica that rejoined without --read-replica would become a voter.
@@ -120,11 +121,11 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     /// because it has lost the old member's votes and log.</summary>
     private async ValueTask<MemberChangeOutcome> RejoinAsync(ServiceCallContext call, NewMember added)
     {
-        // The check proves that the node at the member's address uses the new data directory, not the old one.
+        // Verify that the node at the member's address runs on the new data directory, not on the old one.
         Func<ValueTask<Problem?>> check = () => _reachability.CheckNewAsync(added);
         if (Members.Learners.FirstOrDefault(learner => learner.Instance != 0 && IsLost(learner)) is { } lost)
         {
-            // Copy the lost learner's role, so that a permanent learner or a read replica stays one, and a pending replacement continues.
+            // The new member inherits the lost learner's role: permanent learner, read replica, or replacement for a voter.
             NewMember successor = added with { AutoPromote = lost.AutoPromote, IsReadReplica = added.IsReadReplica || lost.IsReadReplica };
             MemberChangeOutcome removed = await ChangeAsync(
                 call, new MemberRemoval(lost.Id, Force: false), check);
@@ -187,9 +188,9 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         return new MemberChangeOutcome(outcome, members, MemberProblems.Of(outcome, members));
     }
 
-    /// <summary>True if the request repeats an earlier successful request. A repeated request returns the existing member. A node's join request counts as a
-    /// repeat after the node restarts, or if an operator has already added the node. An operator may repeat a replace request until the replacement has
-    /// started.</summary>
+    /// <summary>True if the request repeats an earlier successful request. A repeated request returns the existing member. A join request counts as a repeat if
+    /// the node is already a member, because it joined before a restart or an operator added it. An operator may repeat a replace request until the replacement
+    /// has started.</summary>
     private static bool Repeats(NewMember added, Member? present, Configuration members, NodeId replaces)
     {
         if (present is null)
@@ -202,9 +203,9 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             : present.Instance == 0 && !replaces.IsNone && present.Replaces == replaces && members.IsLearner(present.Id);
     }
 
-    /// <summary>Before rules version 5, removes the zone and the leader priority from a change. The member publishes its own zone and priority after the
-    /// upgrade. Before version 5, the result is null for a read replica, because a leader with an older build would add the replica as an ordinary
-    /// learner.</summary>
+    /// <summary>Removes the zone and the leader priority from a change if the cluster's rules version is below 5. Each member publishes its own zone and
+    /// priority once the cluster reaches version 5. Returns null if a read replica is added below version 5, because an older leader would add it as an
+    /// ordinary learner.</summary>
     private MembershipChange? ForActiveRules(MembershipChange change) => change switch
     {
         _ when !change.HasPlacement || Replica.View?.Rules >= RulesVersion.V5 => change,
@@ -237,8 +238,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             return new MemberChangeOutcome(outcome, Members, failed);
         }
 
-        // The leader has applied the change. A linearizable read ensures that this node has also applied the change. Skip the read on a leader that removed
-        // itself: it has already applied the change, and can no longer confirm a read.
+        // The leader has applied the change. A linearizable read ensures that this node has also applied the change. A leader that removed itself skips the
+        // linearizable read, because it has already applied the change and can no longer confirm reads.
         bool isShown = change is MemberRemoval && Replica.Status.AppliedConfiguration.WasRemoved(outcome.Member);
         Problem? unread = isShown || await Replica.ConfirmReadAsync(DeadlineOf(call)) == RefusalReason.None
             ? null

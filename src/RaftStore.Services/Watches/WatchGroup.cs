@@ -15,7 +15,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     /// <summary>About how many bytes of messages a watch reads at a time.</summary>
     private const long ReadBytes = 1 << 20;
 
-    /// <summary>The watches that have read every message. To save memory, this list is also the lock object for all fields.</summary>
+    /// <summary>The watches that have read every message. All fields are guarded by locking this list, which saves allocating a lock object.</summary>
     private readonly LinkedList<WatchStream> _caughtUp = [];
 
     private List<WatchMessage>? _unread;
@@ -90,7 +90,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
 
     /// <summary>Discards all messages, because the sequence of messages may have a gap.</summary>
     /// <param name="revision">The group has every message after this revision.</param>
-    /// <param name="quietUpTo">Watches that have read every message can safely advance to this revision.</param>
+    /// <param name="quietUpTo">A watch that has read all the group's messages can skip ahead to this revision without missing a change.</param>
     public void Restart(long revision, long quietUpTo = 0)
     {
         lock (_caughtUp)
@@ -101,7 +101,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     }
 
     /// <summary>Finds the messages after a watch's revision.</summary>
-    /// <param name="hasAll">True if the watch has now read all messages. The next published message then wakes the watch.</param>
+    /// <param name="hasAll">True if the watch has now read all messages. A watch that has read all messages is woken when the next one is published.</param>
     /// <returns>False if some of the messages were already discarded.</returns>
     public bool TryRead(LinkedListNode<WatchStream> member, List<WatchMessage> into, out bool hasAll)
     {

@@ -17,7 +17,8 @@ internal enum WatchStallReason
     Behind,
 }
 
-/// <summary>Dispatches each new change in the store to the groups that watch the changed key. Runs only while there are watches. Thread-safe.</summary>
+/// <summary>Dispatches each new change in the store to the groups that watch the changed key. The hub runs only while at least one watch is open.
+/// Thread-safe.</summary>
 /// <param name="maxStalenessMs">Watches count as stalled if the node's state may be older than this many milliseconds.</param>
 internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 {
@@ -27,22 +28,22 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>The wait before a retry if the node has no state to read, in milliseconds.</summary>
     public const int RetryMs = 100;
 
-    /// <summary>To batch changes, the hub pauses after notifying watches. The pause in milliseconds is the number of notified watches divided by this value.
-    /// Notifying a watch takes about 20 µs, however many changes it receives. With 200 µs of pause per watch, notifications use at most about a tenth of a
-    /// processor.</summary>
+    /// <summary>To batch changes, the hub pauses after notifying watches. The pause is one millisecond for every <c>WatchesPerMs</c> watches that were
+    /// notified. Notifying a watch takes about 20 µs, however many changes it receives. The hub pauses 200 µs for each notified watch, so notifications use at
+    /// most about 10% of one core.</summary>
     private const int WatchesPerMs = 5;
 
     /// <summary>The longest time for which the hub batches changes, in milliseconds.</summary>
     private const int MaxGatherMs = 250;
 
-    /// <summary>The maximum number of watches for which the event loop dispatches a single revision inline. Dispatching inline saves two thread
-    /// switches.</summary>
+    /// <summary>With up to this many watches, a single new revision is dispatched directly on the event loop's thread. Dispatching on the event loop's thread
+    /// saves two thread switches.</summary>
     private const int MaxInlineWatches = 64;
 
     /// <summary>A revision with more changes than this is not dispatched on the event loop.</summary>
     private const int MaxInlineChanges = 8;
 
-    /// <summary>Guards the index and the lists below, and the joining and leaving of watches.</summary>
+    /// <summary>Guards the index and the lists below. This lock is also held while a watch is added or removed.</summary>
     private readonly Lock _gate = new();
     private readonly WatchIndex _index = new();
     private readonly List<WatchGroup> _found = [];
@@ -51,14 +52,15 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private readonly Dictionary<WatchGroup, WatchMessage?> _open = [];
     private readonly HashSet<WatchGroup> _told = [];
 
-    /// <summary>The groups whose unread messages exceed the guaranteed size, in the order in which they fell behind.</summary>
+    /// <summary>The watch groups with more unread bytes than a group is always allowed to keep. The groups are listed in the order in which they fell
+    /// behind.</summary>
     private readonly OrderedDictionary<WatchGroup, bool> _backlogged = [];
 
     /// <summary>The limit on the total unread bytes of backlogged groups. Without a backlog, a burst of large values would force a watch to read from history,
     /// which may already be compacted.</summary>
     private readonly long _maxBacklogBytes = host.Budget.WatchBacklogBytes;
 
-    /// <summary>An upper bound on the unread bytes of all backlogged groups.</summary>
+    /// <summary>An upper bound on the total unread bytes of the watch groups that have fallen behind.</summary>
     private long _backlogBytes;
     private long _openRevision;
     private long _openBytes;
@@ -73,10 +75,11 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private volatile WatchStallReason _stall;
     private volatile int _stalls;
 
-    /// <summary>Why the watches are stalled. Two consecutive checks must agree, because a node needs time to catch up with a new leader.</summary>
+    /// <summary>Why the watches are stalled. A stall is reported only after two consecutive checks find it, because a node needs time to catch up with a new
+    /// leader.</summary>
     public WatchStallReason Stall => _stall;
 
-    /// <summary>How many checks have found a stall.</summary>
+    /// <summary>How many of the hub's periodic checks have found the watches stalled.</summary>
     public int Stalls => _stalls;
 
     /// <summary>The revision up to which all changes have been dispatched to the groups.</summary>
@@ -152,7 +155,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         }
         catch (Exception broken)
         {
-            // Stop the node, or its watches would silently miss changes.
+            // Stop the node, because its watches would otherwise miss changes silently.
             host.Fail(broken);
             throw;
         }
@@ -213,8 +216,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     {
         if (_seen + 1 < reader.FirstChange)
         {
-            // This node has loaded a snapshot, so the earlier history is gone. Restart the watch groups before advancing the _seen revision. If _seen advanced
-            // first, a watch could wrongly conclude that the missing revisions had no changes.
+            // This node has loaded a snapshot, so the earlier history is gone. Restart the watch groups first, and only then advance _seen. In the opposite
+            // order, a watch could wrongly conclude that the lost revisions had no changes.
             _index.ForEach(group => group.Restart(reader.FirstChange - 1));
             Volatile.Write(ref _seen, reader.FirstChange - 1);
         }
@@ -227,7 +230,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         }
     }
 
-    /// <summary>Adds a change to the messages of the matching groups. The change is copied at most twice: with and without the previous value.</summary>
+    /// <summary>Adds a change to the messages of the matching groups. All groups share at most two copies of the change: one with the key's previous value, and
+    /// one without.</summary>
     private bool Add(in KvChangeSpan change)
     {
         if (change.Item.ModRevision != _openRevision)
@@ -266,7 +270,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         return true;
     }
 
-    /// <summary>Drops the current revision's largest messages until the rest fit into half the memory limit. The affected watches read from history.</summary>
+    /// <summary>Drops the current revision's largest messages until the rest fit into half the memory limit. A watch whose message was dropped reads the
+    /// changes from the store's history instead.</summary>
     private void DropLargestMessages()
     {
         _openBytes = 0;
@@ -311,7 +316,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         }
     }
 
-    /// <summary>Frees a quarter of the budget. The groups that fell behind first lose their messages first.</summary>
+    /// <summary>Discards unread messages until a quarter of the backlog's memory limit is free. The groups that fell behind first lose their messages
+    /// first.</summary>
     private void TrimBacklogs()
     {
         WatchGroup[] groups = [.. _backlogged.Keys];

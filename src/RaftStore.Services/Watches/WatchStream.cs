@@ -7,8 +7,8 @@ using RaftStore.Services.Fairness;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>One watch, for any API. Returns each change to the watched keys once, in order. Only one caller may use the stream at a time, and the stream must
-/// be disposed of.</summary>
+/// <summary>A stream of changes for one watch, independent of the API that opened it. Returns each change to the watched keys once, in order. Only one caller
+/// may use the stream at a time, and the stream must be disposed of.</summary>
 internal sealed class WatchStream : IDisposable
 {
     /// <summary>How often a watch that starts at a future revision checks whether a revision bump has skipped that revision.</summary>
@@ -37,7 +37,7 @@ internal sealed class WatchStream : IDisposable
     /// <summary>Begins a watch.</summary>
     /// <param name="after">The watch reports the changes after this revision.</param>
     /// <param name="view">The node's latest state.</param>
-    /// <param name="caller">The caller, who must have permission to read the keys. The stream ends if the caller loses that permission.</param>
+    /// <param name="caller">The caller, who must have permission to read the keys. The stream ends if the caller loses read permission.</param>
     /// <param name="permit">The permit that counts this watch against the client's limit.</param>
     public WatchStream(NodeHost host, WatchHub hub, WatchQuery query, long after, KvView view, Caller caller, IDisposable permit)
     {
@@ -57,7 +57,7 @@ internal sealed class WatchStream : IDisposable
         _handled = after;
     }
 
-    /// <summary>Schedules the watch's reads from history fairly with other requests.</summary>
+    /// <summary>The fair queuing that this watch goes through when it reads from history.</summary>
     public required FairQueuing Fairness { private get; init; }
 
     /// <summary>The watch's key range and filters.</summary>
@@ -69,25 +69,27 @@ internal sealed class WatchStream : IDisposable
     /// <summary>The memory limit for one read from history, in bytes. A read may exceed the limit if a single revision is larger than the limit.</summary>
     public long PieceBytes { get; set; } = WatchHistory.PieceBytes;
 
-    /// <summary>Watches with the same owner share one part of the memory budget. A watch without an owner gets its own part of the budget.</summary>
+    /// <summary>Watches with the same owner count as one consumer of the memory budget. If the owner is null, the watch counts as a consumer by
+    /// itself.</summary>
     public object? MemoryOwner { get; set; }
 
-    /// <summary>The first revision at which a replacement watch can start. The value is 0 unless this watch ended because its next changes were compacted or
-    /// exceed the memory budget.</summary>
+    /// <summary>The first revision at which a replacement watch can start. This property is set only if the watch ended because its next changes were compacted
+    /// or too large for the memory budget. In all other cases the value is 0.</summary>
     public long ResumeAt { get; private set; }
 
-    /// <summary>Whether the watch counts as stalled when the node has no leader. If false, the watch keeps waiting, as etcd's watches do.</summary>
+    /// <summary>Whether the watch counts as stalled when the node has no leader. If false, the watch keeps waiting for changes even without a leader, as etcd's
+    /// watches do.</summary>
     public bool NeedsLeader { get; set; } = true;
 
     /// <summary>True if this node no longer gets the cluster's changes. The caller must end the stream, so that its client moves to another node.</summary>
-    /// <remarks>A watch opened on an already stalled node reports the stall only after the hub's next check. The delay keeps a client with one endpoint from
-    /// reconnecting in a busy loop.</remarks>
+    /// <remarks>If the node is already stalled when a watch is opened, the watch reports the stall only after the hub's next periodic check. Reporting the
+    /// stall at once would make a client with only one endpoint reconnect in a busy loop.</remarks>
     public bool IsStalled => _hub.Stalls != _stallsAtStart
         && (_hub.Stall == WatchStallReason.Behind || (_hub.Stall == WatchStallReason.NoLeader && NeedsLeader));
 
     /// <summary>Waits for changes.</summary>
-    /// <param name="into">Receives the messages. The list stays empty if the timeout passed without a change, or if the watch has ended
-    /// (<see cref="ResumeAt"/>, <see cref="IsStalled"/>).</param>
+    /// <param name="into">Receives the messages. No messages are added if the wait times out, or if the watch has ended (<see cref="ResumeAt"/>,
+    /// <see cref="IsStalled"/>).</param>
     /// <param name="timeout">How long to wait.</param>
     /// <exception cref="AccessDeniedException">The caller has lost permission to read the watched keys.</exception>
     public async ValueTask ReadAsync(List<WatchMessage> into, TimeSpan timeout, CancellationToken cancellationToken)
@@ -161,8 +163,8 @@ internal sealed class WatchStream : IDisposable
         _watchPermit.Dispose();
     }
 
-    /// <summary>How far the store's revision is ahead of its applied index. An ordinary entry adds at most one revision, so the revision gains on the index
-    /// only through a revision bump.</summary>
+    /// <summary>How far the store's revision is ahead of its applied index. An ordinary log entry adds at most one revision, so only a revision bump can
+    /// increase this difference.</summary>
     private static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -173,14 +175,14 @@ internal sealed class WatchStream : IDisposable
 
     /// <summary>Reads the available messages without waiting.</summary>
     /// <param name="retryMs">The longest wait before the next read, if there are no messages.</param>
-    /// <param name="neededBytes">The memory that the caller must acquire before the watch can read history; 0 if none is needed.</param>
+    /// <param name="neededBytes">How many bytes of the memory budget the caller must reserve before the watch can read history; 0 for none.</param>
     /// <returns>False if there is nothing new.</returns>
     private bool TryRead(List<WatchMessage> into, out int retryMs, out long neededBytes)
     {
         neededBytes = 0;
 
-        // Read _hub.Seen before reading the group. A message published between the two reads is not missed: either TryRead returns the message, or the message
-        // wakes this watch.
+        // Read the hub's revision first, and the group's messages second. A message published between the two reads is not missed: either TryRead returns the
+        // message, or the message wakes this watch.
         retryMs = _isInFuture ? FutureCheckIntervalMs : int.MaxValue;
         long seen = _hub.Seen;
         bool isInGroup = _group.TryRead(_member, into, out bool hasAll);
@@ -189,7 +191,8 @@ internal sealed class WatchStream : IDisposable
             _isInFuture = false;
             if (RevisionLead(latest) > _revisionLeadAtStart && Revision < latest.WatchableRevision - 1)
             {
-                // A revision bump skipped the start revision. The client's start revision came from the store whose data is being imported.
+                // The store's revision was raised past the watch's start revision. The client got its start revision from another store, whose data is being
+                // imported into this one.
                 into.Clear();
                 ResumeAt = latest.WatchableRevision;
                 return true;
@@ -205,7 +208,7 @@ internal sealed class WatchStream : IDisposable
             return into.Count > 0;
         }
 
-        // Skip the revisions that had no changes for this watch, because those revisions may already be compacted.
+        // Skip ahead over revisions with no changes for this watch. Reading such revisions from history would fail if they were already compacted.
         Revision = Math.Max(Revision, Volatile.Read(ref _quietUpTo));
         Replica replica = _host.StartedReplica;
         using KvReader? reader = replica.OpenReader();
@@ -244,7 +247,7 @@ internal sealed class WatchStream : IDisposable
         }
         catch (RevisionCompactedException)
         {
-            // The requested revisions were compacted during this read. The next read finds the oldest revision that is still available.
+            // The requested revisions were compacted during this read. The next attempt to read will determine the oldest revision that is still available.
             into.Clear();
             neededBytes = 0;
         }
@@ -261,7 +264,7 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>Checks the caller's permissions again if the rules have changed.</summary>
-    /// <param name="view">A state at least as new as the changes to return; null if the node has none now.</param>
+    /// <param name="view">The state to check against, which must include the changes being returned; null if the node has no loaded state.</param>
     private void CheckRights(KvView? view)
     {
         if (_caller.HasExpired)

@@ -7,8 +7,8 @@ namespace RaftStore.Simulation.Bootstrap;
 /// <summary>Invariants of bootstrap by discovery. The machines know only a DNS name and the number of initial members.</summary>
 internal sealed class BootstrapInvariants(SimulatedWorld world)
 {
-    /// <summary>The minimum time for which a node remembers an unresponsive peer, in microseconds. The value is half of the real timeout, because a machine's
-    /// clock may run fast.</summary>
+    /// <summary>The minimum time for which a node remembers an unresponsive peer, in microseconds. This constant is only half of the product's timeout, because
+    /// a simulated machine's clock may run fast.</summary>
     private const long RememberedUs = PeerDiscovery.ForgottenAfterMs * 1000 / 2;
 
     private readonly SortedDictionary<string, NodeIdentity> _durable = new(StringComparer.Ordinal);

@@ -47,7 +47,7 @@ internal sealed class BootstrappingNode
 
     public string Name => Machine.Name;
 
-    /// <summary>Incremented whenever the process starts or ends.</summary>
+    /// <summary>A counter that increases whenever the process starts or ends.</summary>
     public int Incarnation { get; private set; }
 
     /// <summary>True while the machine's process runs and belongs to no cluster.</summary>
@@ -62,8 +62,8 @@ internal sealed class BootstrappingNode
     /// <summary>True while the machine is bootstrapping a cluster, even if it has written nothing to disk yet.</summary>
     public bool IsBootstrapping => IsUp && _responder is { Formation: not null };
 
-    /// <summary>True while the machine is discovering peers and has no member list on disk. A searching machine remembers every machine that probes
-    /// it.</summary>
+    /// <summary>True while the machine is discovering peers and has no member list on disk. During peer discovery, a machine remembers every machine that
+    /// probes it.</summary>
     public bool IsSearching => IsUp && !Joins && OnDisk is null;
 
     /// <summary>The node's bootstrap progress, in a few words.</summary>
@@ -203,7 +203,7 @@ internal sealed class BootstrappingNode
         }
     }
 
-    /// <summary>Schedules an action for later in this incarnation of the process.</summary>
+    /// <summary>Schedules an action, which is skipped if the current process ends first.</summary>
     private void In(long delayUs, Action happen)
     {
         int incarnation = Incarnation;

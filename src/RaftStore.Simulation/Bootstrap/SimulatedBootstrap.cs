@@ -18,8 +18,8 @@ internal sealed class SimulatedBootstrap
     /// each. If the disks hold conflicting member lists, the operator also needs time to wipe the disks.</summary>
     private const long MaxHealedUs = 45_000_000;
 
-    /// <summary>How often the operator checks for stuck machines, in microseconds. The operator acts no earlier than <c>StuckUs</c> after the faults
-    /// end.</summary>
+    /// <summary>How often the operator checks for stuck machines, in microseconds. After the faults end, the operator waits at least <c>StuckUs</c> before
+    /// intervening.</summary>
     private const long LookUs = 5_000_000;
     private const long StuckUs = 20_000_000;
 
@@ -57,7 +57,7 @@ internal sealed class SimulatedBootstrap
 
     public IReadOnlyList<BootstrappingNode> Nodes => _nodes;
 
-    /// <summary>Every machine that is running or will run soon. DNS should list these machines.</summary>
+    /// <summary>The machines that DNS should list: those that are running or will run soon.</summary>
     public IEnumerable<SimulatedMachine> Present
         => _world.Machines.Where(machine => machine.MayRun || _nodes.Exists(node => node.Machine == machine && !node.IsOver));
 

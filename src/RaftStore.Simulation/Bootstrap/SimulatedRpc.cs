@@ -23,7 +23,8 @@ internal sealed class SimulatedRpc
 
     /// <summary>Creates the network.</summary>
     /// <param name="world">The simulated world.</param>
-    /// <param name="serve">Handles a request on a machine, given the caller and its incarnation. Returns null for no response.</param>
+    /// <param name="serve">Handles a request on a machine. The callback receives the calling node, its <c>Incarnation</c>, the target machine and the request.
+    /// Returns null for no response.</param>
     public SimulatedRpc(SimulatedWorld world, Func<BootstrappingNode, int, SimulatedMachine, byte[], byte[]?> serve)
     {
         _world = world;

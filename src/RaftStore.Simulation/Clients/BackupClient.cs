@@ -4,8 +4,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Takes backups of running machines, like <c>GET /v1/snapshot</c>. Some backups wait for a read confirmation first. The client captures the node's
-/// state, and receives the backup in chunks while faults are still being injected.</summary>
+/// <summary>Takes backups of running machines, like <c>GET /v1/snapshot</c>. Some backups start with a linearizable read. The client captures the node's state,
+/// and receives the backup in chunks while faults are still being injected.</summary>
 internal sealed class BackupClient
 {
     private const long MaxEveryUs = 6_000_000;

@@ -24,7 +24,8 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
     private long _fencedWith;
     private long _ids;
 
-    /// <summary>Only some seeds nest transactions. The regression tests' seeds do not nest transactions, so their runs stay the same.</summary>
+    /// <summary>Only some seeds nest transactions. The seeds of the regression tests must not nest transactions, because nesting would change their
+    /// runs.</summary>
     private bool NestsTransactions => world.Seed % 14 == 9;
 
     /// <summary>Draws a client's next request.</summary>
@@ -81,7 +82,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
                 client.Lease = 0;
                 break;
             case "lock":
-                // If the client only joined the lock's queue, it does not track its claim. The claim ends when the lease does.
+                // A client that is queued behind the lock's holder does not track its place in the queue. The client leaves the queue when its lease ends.
                 client.Token = result.Version;
                 world.Coverage.Hit(result.Version == 0 ? "lock's queue joined" : "lock taken");
                 break;
@@ -94,7 +95,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
         }
     }
 
-    /// <summary>Called if the outcome is unknown, or the request was refused.</summary>
+    /// <summary>Called when a request was refused or its outcome is unknown.</summary>
     public void OnNoResponse(int number, SimulatedRequest request)
     {
         // A revocation may have been applied even without a response. Stop tracking the lease, so that a revoked lease is not reported as having expired early.
@@ -129,7 +130,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
         return Request("transaction", new KvTransaction([KvCompare.Of(key, KvCompareTarget.Exists, KvCompareOperator.Equal, 0)], ifAbsent, ifPresent).Encode());
     }
 
-    // The nested put is refused if the client has no live lease. If the nested put is refused, the outer put must not be applied either.
+    // The put in the nested transaction is refused if the client has no live lease. If the nested put is refused, the outer put must not be applied either.
     private SimulatedRequest DrawNested(byte[] key, long lease)
     {
         KvOperations ifOften = new();

@@ -4,8 +4,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Records the values that clients read at each revision. A revision never changes, so every later read at that revision must return the same value on
-/// any machine. Values corrupted by a fault are ignored.</summary>
+/// <summary>Records the values that clients read at each revision. History never changes, so all reads of a key at the same revision must return the same value
+/// on every machine. Values corrupted by a fault are ignored.</summary>
 internal sealed class HistoricalReadChecker
 {
     private readonly Dictionary<(string Key, long Revision), (long ModRevision, string? Value)> _seen = [];

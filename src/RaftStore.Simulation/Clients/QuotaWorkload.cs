@@ -16,7 +16,8 @@ internal sealed class QuotaWorkload(ulong seed)
     private readonly RandomStream _random = new(seed, "quotas");
 
     /// <summary>Draws a request to send instead of the next ordinary one; null to send the ordinary one.</summary>
-    /// <remarks>One seed in 14 uses quotas. Changing which seeds use quotas would change the runs of recorded seeds.</remarks>
+    /// <remarks>One seed in 14 uses quotas. Do not change which seeds use quotas, because the seeds recorded in tests would then produce different
+    /// runs.</remarks>
     public SimulatedRequest? Draw()
         => seed % 28 is 10 or 17 && _random.OneIn(3) ? new(RequestKind.Quota, null, "quota", DrawCommand().ToArray()) : null;
 

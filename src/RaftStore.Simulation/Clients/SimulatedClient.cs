@@ -216,7 +216,8 @@ internal sealed class SimulatedClient
         }
         else if (result.Status == KvStatus.ConditionFailed)
         {
-            // When a condition fails, the item is returned without its value. Failed conditions on existing keys are left to the linearizability check.
+            // When a condition fails, the item is returned without its value. If the key exists, only the linearizability check verifies that the condition
+            // should have failed.
             if (result.Previous is null)
             {
                 NoteRead(request.Key!, null, result.Revision);

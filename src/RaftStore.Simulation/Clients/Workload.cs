@@ -64,7 +64,7 @@ internal sealed class Workload
 
     public void Start()
     {
-        // If a request rate is set, use enough clients to sustain the rate while some are waiting for an unresponsive machine.
+        // If a request rate is set, use extra clients, so that the rate holds even while some clients wait for an unresponsive machine.
         int perMachine = _world.Profile.OperationsPerSecond == 0 ? ClientsPerMachine : 30 * ClientsPerMachine;
         for (int i = 0; i < _world.InitialMembers.Voters.Length * perMachine; i++)
         {
@@ -137,8 +137,8 @@ internal sealed class Workload
     public long DrawRetryUs() => _random.Between(0, MaxThinkUs);
 
     /// <summary>Draws when a client starts its next request, in microseconds.</summary>
-    /// <param name="dueUs">The time at which the client's previous request was scheduled to start. If a rate is set, a late response does not delay the next
-    /// request.</param>
+    /// <param name="dueUs">The time at which the client's previous request was scheduled to start. If the run has a fixed request rate, a late response does
+    /// not delay the next request.</param>
     public long DrawDueUs(long dueUs)
     {
         int perSecond = _world.Profile.OperationsPerSecond;
@@ -222,7 +222,7 @@ internal sealed class Workload
 
     public SimulatedRequest LastRead() => SimulatedRequest.Read(KeyName(_random.Below(MaxKeys)));
 
-    /// <summary>Every watcher reads its remaining changes. The cluster must have converged.</summary>
+    /// <summary>Every watcher reads its remaining changes. Call this method only after the cluster has converged.</summary>
     public void FinishWatches() => Array.ForEach(_watchers, watcher => watcher.Finish(_world.Present[0]));
 
     /// <summary>Checks the responses that clients received.</summary>
@@ -256,7 +256,8 @@ internal sealed class Workload
     {
         public List<SimulatedClient> Clients { get; } = [];
 
-        /// <summary>The machine's response count when these clients were last polled. A new request resets this count to -1 to force another poll.</summary>
+        /// <summary>How many responses the machine had sent when its clients were last polled. A new request sets this property to -1, so that the clients are
+        /// polled again.</summary>
         public long ResponsesSeen { get; set; } = -1;
     }
 }

@@ -86,7 +86,7 @@ internal sealed class SimulatedDirectory
 /// <param name="Removed">The name of the directory entry to remove.</param>
 /// <param name="To">The directory that gains a name; null for none.</param>
 /// <param name="Added">The name of the directory entry to add.</param>
-/// <param name="Named">The file or directory with the new name.</param>
+/// <param name="Named">The file or directory that the added entry refers to.</param>
 internal sealed record DirectoryEntryChange(SimulatedDirectory? From, string Removed, SimulatedDirectory? To, string Added, object? Named)
 {
     private bool _isFromSynced = From is null;

@@ -61,8 +61,8 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>How many operations failed for lack of space.</summary>
     public long RefusedForSpace { get; private set; }
 
-    /// <summary>Makes operations fail with an errno, starting with the <paramref name="operations"/>-th operation from now. Failures end after the given count,
-    /// at the next <see cref="PowerCut"/>, or when the process ends.</summary>
+    /// <summary>Makes operations fail with an errno, starting with the <paramref name="operations"/>-th operation from now. The injected failures stop after
+    /// <paramref name="times"/> operations have failed, at the next <see cref="PowerCut"/>, or when the process ends.</summary>
     public void FailAfter(long operations, int errno = IoError, long times = long.MaxValue)
     {
         _errorsLeft = times;
@@ -129,7 +129,8 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>A number that changes whenever the durable image's contents may have changed.</summary>
     public long DurableVersion { get; private set; }
 
-    /// <summary>The process ends, but the machine keeps running: nothing is lost, and open files are closed. A failed file system is remounted.</summary>
+    /// <summary>The process ends, but the machine keeps running: nothing is lost, and open files are closed. If the file system has failed, it is
+    /// remounted.</summary>
     public void ProcessKilled()
     {
         if (HasGivenUp)
@@ -233,8 +234,8 @@ public sealed class SimulatedDisk : IFileSystem
     }
 
     /// <inheritdoc/>
-    /// <remarks>An injected failure of this call behaves like a failed write to the file system's journal. The file system then rejects every change until a
-    /// remount restores the durable state.</remarks>
+    /// <remarks>An injected failure of this call behaves like a failed write to the file system's journal. After a journal failure, the file system rejects
+    /// every change until a remount restores the durable state.</remarks>
     public void SyncDirectory(string directory)
     {
         try
@@ -287,7 +288,7 @@ public sealed class SimulatedDisk : IFileSystem
         file.Sync();
     }
 
-    /// <summary>Counts an operation, and makes it fail if that was planned.</summary>
+    /// <summary>Counts a disk operation, and throws if an error or a power cut is scheduled for it.</summary>
     internal void Operation(string name, string path, long offsetBytes = -1)
     {
         Operations++;

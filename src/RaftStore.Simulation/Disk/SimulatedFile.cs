@@ -5,8 +5,8 @@ namespace RaftStore.Simulation.Disk;
 
 /// <summary>A file with a visible and a durable version of each sector. A sector's versions differ if it was written since the last sync, or if a sync failed
 /// to write it.</summary>
-/// <remarks>Clean sectors are immutable, so the two versions and all copies of the file can share them. Dirty sectors are never shared. Sharing clean sectors
-/// makes copying a file cheap, regardless of its length.</remarks>
+/// <remarks>Clean sectors are immutable, so the two versions and all copies of the file can share them. A dirty sector belongs to only one file. Sharing clean
+/// sectors makes copying a file cheap, regardless of its length.</remarks>
 internal sealed class SimulatedFile
 {
     public const int SectorBytes = 512;
@@ -35,8 +35,8 @@ internal sealed class SimulatedFile
     /// <summary>The durable image's current contents, for a later comparison.</summary>
     public DurableFileImage DurableFileImage => new((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
-    /// <summary>Whether the first <c>bytes</c> bytes of the durable file still equal the given image. If the compared range extends past the end of the image,
-    /// the file and the image must have the same length. Durable sectors are never changed in place, so sectors with the same reference need no
+    /// <summary>Whether the first <c>bytes</c> bytes of the durable file still equal the given image. If <c>bytes</c> exceeds the image's length, the method
+    /// also checks that the file's length is unchanged. Durable sectors are never changed in place, so sectors with the same reference need no
     /// comparison.</summary>
     public bool IsUnchanged(in DurableFileImage image, long bytes)
     {
@@ -117,8 +117,8 @@ internal sealed class SimulatedFile
         }
     }
 
-    /// <summary>Randomly keeps or loses each unsynced sector. Appended data survives only up to the last sector that is kept. Sectors whose sync failed are
-    /// lost.</summary>
+    /// <summary>Randomly keeps or loses each unsynced sector. If the file grew since the last sync, it keeps its new length only up to the last surviving
+    /// sector. Sectors whose sync failed are lost.</summary>
     /// <returns>The number of lost sectors.</returns>
     public int PowerCut(RandomStream random)
     {
@@ -145,7 +145,7 @@ internal sealed class SimulatedFile
             }
         }
 
-        // The visible and durable versions both hold zeros past the end of the file, so nothing needs clearing when the file grows again.
+        // Past the end of the file, the visible and the durable sectors are already zero, so they need no clearing when the file grows again.
         LengthBytes = DurableLengthBytes;
         return lost;
     }
@@ -243,7 +243,7 @@ internal sealed class SimulatedFile
         }
     }
 
-    /// <summary>Returns the dirty sectors and marks them clean. Valid until the next call.</summary>
+    /// <summary>Returns the dirty sectors and marks them clean. The returned list is valid until the next call.</summary>
     private List<int> TakeDirty()
     {
         _taken.Clear();
@@ -282,6 +282,6 @@ internal sealed class SimulatedFile
 }
 
 /// <summary>A snapshot of a file's durable content.</summary>
-/// <param name="Sectors">Every sector; null for a sector of zeros. Shared with the file, and never changed.</param>
+/// <param name="Sectors">Every sector; null for a sector of zeros. The sectors are shared with the file, and are never modified.</param>
 /// <param name="LengthBytes">The file's length.</param>
 internal readonly record struct DurableFileImage(byte[]?[] Sectors, int LengthBytes);

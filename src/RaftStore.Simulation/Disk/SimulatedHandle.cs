@@ -11,7 +11,7 @@ internal sealed class SimulatedHandle(SimulatedDisk disk, string path, Simulated
     {
         disk.CheckSpace("pwrite", path, offsetBytes + source.Length - file.LengthBytes);
 
-        // Write before calling disk.Operation, which may cut the power. A random part of this write should survive the power cut.
+        // Write before calling disk.Operation, which may cut the power. If the power is cut during this write, a random part of the data should survive.
         file.Write(offsetBytes, source);
         disk.Operation("pwrite", path, offsetBytes);
     }

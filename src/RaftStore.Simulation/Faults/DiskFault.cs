@@ -19,8 +19,9 @@ internal sealed class DiskFault
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
-    // The durable state of each machine when its disk was damaged, by machine number. The machine must not run with an older state, unless a power cut loses
-    // the record of the log's durable end. Without that record, the damage looks like a torn tail.
+    // The durable state of each machine when its disk was damaged, by machine number. A machine must not restart with less data than it had before the damage.
+    // The one exception is a power cut that loses the stored position up to which the log is durable. Without the stored position, damage to the last records
+    // looks like an interrupted write.
     private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
 
     public DiskFault(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
@@ -70,7 +71,7 @@ internal sealed class DiskFault
     }
 
     /// <summary>Runs a step of a process that uses its disk.</summary>
-    /// <returns>False if the step ended the process.</returns>
+    /// <returns>False if the process ended during the step.</returns>
     public bool Run(SimulatedMachine machine, Action work)
     {
         try
@@ -88,8 +89,8 @@ internal sealed class DiskFault
         }
         catch (StorageIoException exception)
         {
-            // A node must keep running on a full disk, which fails only writes that need more space. An injected ENOSPC can also fail a sync, which leaves the
-            // disk's contents unknown. The node is therefore allowed to stop after an injected ENOSPC.
+            // A node must keep running on a full disk, because only writes that need more space fail. A node may stop after an injected ENOSPC, because an
+            // injected error can also fail a sync and leave the disk's contents unknown.
             bool isPlanned = exception == machine.Disk.PlannedFailure;
             SimAssert.That(exception.Errno != NoSpace || isPlanned, $"{machine.Id} stops because its disk is full: {exception.Message}");
             _world.Coverage.Hit("log failed");
@@ -120,8 +121,8 @@ internal sealed class DiskFault
         }
         catch (LostEntriesException exception) when (machine.IsDamaged)
         {
-            // After a power cut, the node mistook the damage for a torn tail and started. The node detected the lost entries when a heartbeat's commit index
-            // was beyond the end of its durable log.
+            // After a power cut, the node mistook the damaged end of its log for an interrupted write, and started anyway. The node detected the lost entries
+            // when a heartbeat's commit index was beyond the end of its durable log.
             Replace(machine, exception);
             _world.Coverage.Hit("lost entries noticed, node replaced");
             return false;

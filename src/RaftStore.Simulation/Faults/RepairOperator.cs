@@ -77,7 +77,7 @@ internal sealed class RepairOperator
         _world.Coverage.Hit("quarantine survived a restart", _machine.IsUp ? 1 : 0);
     }
 
-    // If the node crashes before the quarantine is durable, the node detects the fault again.
+    // If the node crashes before its quarantine marker is durable, it detects the fault again after the restart.
     private void Ended()
     {
         if (!IsQuarantined)

@@ -4,8 +4,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Delays the leader's links. During other faults, only safety is checked. Once the other faults have ended, a slow leader must also hand over
-/// leadership (ADR 33).</summary>
+/// <summary>Delays the leader's links. While other faults are active, only the safety invariants are checked. Once the other faults have ended, a slow leader
+/// must also hand over leadership (ADR 33).</summary>
 internal sealed class SlowLeaderFault(SimulatedWorld world)
 {
     private const long MinDelayUs = 100_000;
@@ -16,10 +16,12 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
 
     private const long MaxTransferMs = 10_000;
 
-    /// <summary>How long the preferred member leads undisturbed, so that its earlier round-trip measurements expire even on a slow clock.</summary>
+    /// <summary>How long the preferred member leads before its links are delayed. This time is long enough for the member's earlier round-trip measurements to
+    /// expire, even on a slow clock.</summary>
     private const long CalmMs = 9_000;
 
-    /// <summary>How long the slow member must stay a follower. A member with healthy links would regain leadership within this time.</summary>
+    /// <summary>How long the slow member must stay a follower. If its links were healthy, the preferred member would regain leadership within this
+    /// time.</summary>
     private const long WatchMs = 14_000;
 
     private readonly RandomStream _random = new(world.Seed, "slow leader");
@@ -46,7 +48,7 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
     }
 
     /// <summary>In some runs, gives one voter the highest priority and restarts it. The preferred voter must become leader, step down once its links are slow,
-    /// and then stay a follower. The cluster must have converged.</summary>
+    /// and then stay a follower. Call this method only after the cluster has converged.</summary>
     /// <param name="runUntil">Runs the world until the condition holds.</param>
     public void CheckPolicy(Configuration members, Action<Func<bool>> runUntil)
     {

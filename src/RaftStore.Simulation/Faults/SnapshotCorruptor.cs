@@ -32,7 +32,7 @@ internal static class SnapshotCorruptor
             return null;
         }
 
-        // Delete the checkpoint file. The checkpoint holds the hash of the correct state, so startup would detect the corruption.
+        // Delete the checkpoint file, or startup would detect the corruption from the state hash stored there.
         files.Delete(CheckpointFile.PathIn(directory.WalPath));
         files.SyncDirectory(directory.WalPath);
         files.Delete($"{directory.SnapshotPath}/{latest.FileName}");

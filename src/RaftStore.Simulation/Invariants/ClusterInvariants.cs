@@ -166,7 +166,7 @@ internal sealed class ClusterInvariants
     /// <summary>Called when a client's write is acknowledged as applied.</summary>
     public void Acknowledged(long revision) => _durability.Acknowledged(revision);
 
-    /// <summary>Checks every disk, and tests recovery from one disk. The cluster must have converged.</summary>
+    /// <summary>Checks every disk, and tests recovery from one disk. Call this method only after the cluster has converged.</summary>
     public void CheckDisks()
     {
         foreach (SimulatedMachine machine in _world.Machines.Where(machine => !machine.Id.IsNone && !machine.IsWiped && !machine.IsDamaged))
@@ -264,7 +264,7 @@ internal sealed class ClusterInvariants
         }
     }
 
-    // I4 and I10: all nodes apply the same entries, in order and exactly once. All nodes must therefore have the same state at a given log index.
+    // I4 and I10: all nodes apply the same entries, in order and exactly once. At a given log index, all nodes must have the same state.
     private void CheckHash(NodeId id, long index, Kv.Reads.KvView view)
     {
         if (Corruption.IsIn(view))

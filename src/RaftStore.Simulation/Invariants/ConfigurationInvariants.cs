@@ -220,7 +220,7 @@ internal sealed class ConfigurationInvariants
 
         if (now.Commit > before.Commit)
         {
-            // Use the previous configuration's quorum: a leader advances its commit index before it appends a new configuration.
+            // Check the commit against the previous configuration, because a leader advances its commit index first and appends a new configuration afterwards.
             EntryId last = new(now.Commit, now.Term);
             CheckMajorities(before.Configuration, voter => IsDurableOn(voter, last), () => $"{id} commits {last} without a majority that holds it durably");
         }
@@ -296,7 +296,7 @@ internal sealed class ConfigurationInvariants
         => SimAssert.That(Decides(configuration, agrees),
             $"{broken()}: of {Describe(configuration)} only {string.Join(',', configuration.AllVoterIds.Where(agrees))}");
 
-    // For a machine that is down, the durable image shows whether it had the entry. A wiped or damaged disk is assumed to have had the entry.
+    // If the machine is down, look for the entry in the durable data on its disk. If the disk was wiped or damaged, assume that the entry was on it.
     private bool IsDurableOn(NodeId id, EntryId entry)
     {
         SimulatedMachine? machine = _world.Machine(id);

@@ -16,8 +16,8 @@ internal sealed record DiskDamage(string Region, string Kind, string Path, int O
     private const string Wal = SimulatedMachine.DataPath + "/wal";
     private const string Snapshots = SimulatedMachine.DataPath + "/snapshots";
 
-    /// <summary>The minimum size of a record: a header and the smallest body. Any byte within this distance before the log's durable end belongs to the last
-    /// record.</summary>
+    /// <summary>The minimum size of a record: a header and the smallest body. The last <c>TailBytes</c> durable bytes of the log therefore always belong to the
+    /// last record.</summary>
     private const int TailBytes = 96;
 
     private const int SegmentHeaderBytes = 64;

@@ -7,7 +7,8 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Checks startup after a single disk fault: the node must either refuse to start and name the file, or recover all its data. The node must never run
-/// with a shortened log, a different vote or a different state. The check copies live disks in the state that a killed process would leave.</summary>
+/// with a shortened log, a different vote or a different state. The check damages a copy of a running machine's disk, taken as if the process had just been
+/// killed.</summary>
 internal sealed class DiskDamageInvariants
 {
     private const long MaxEveryUs = 8_000_000;

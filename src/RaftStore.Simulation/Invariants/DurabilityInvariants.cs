@@ -39,7 +39,7 @@ internal sealed class DurabilityInvariants
             return;
         }
 
-        // Find the last applied index at which the store had not yet reached the write's revision. The write's log entry must have a higher index.
+        // Find the last applied index at which the store had not yet reached the write's revision. The write's log entry must come after that index.
         CheckQuorum(_states.GetViewBetween((0, 0), (revision - 1, long.MaxValue)).Max.Index + 1, $"revision {revision} was acknowledged");
     }
 
@@ -135,7 +135,7 @@ internal sealed class DurabilityInvariants
         return end.LastIndex >= index;
     }
 
-    /// <summary>The term of the entry at an index in the machine's durable image; -1 if there is no such entry. For an entry covered by the snapshot, returns
+    /// <summary>The term of the entry at an index in the machine's durable image; -1 if there is no such entry. If the snapshot covers the entry, the result is
     /// the snapshot's term.</summary>
     public long DurableTermAt(SimulatedMachine machine, long index) => Read(machine).TermAt(index);
 

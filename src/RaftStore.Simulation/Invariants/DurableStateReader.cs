@@ -4,8 +4,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Repeatedly reads a machine's durable image with the product's own recovery code. Unchanged parts are not parsed again. Every read still compares
-/// the bytes of the unchanged parts, so corruption is detected anywhere in the image.</summary>
+/// <summary>Repeatedly reads a machine's durable image with the product's own recovery code. Unchanged parts are not parsed again. Every read compares the
+/// bytes with those of the previous read, so corruption is detected even in parts that were parsed earlier.</summary>
 internal sealed class DurableStateReader
 {
     private const string WalPath = $"{SimulatedMachine.DataPath}/wal";
@@ -28,7 +28,7 @@ internal sealed class DurableStateReader
     public LiveLogReader Log => _log;
 
     /// <summary>Reads the durable image.</summary>
-    /// <exception cref="DataDirectoryException">A node would refuse to start from this image. After an error, the next read parses the whole image
+    /// <exception cref="DataDirectoryException">A node would refuse to start from the data on this disk. After an error, the next read parses the whole image
     /// again.</exception>
     public void Look(SimulatedDisk disk)
     {

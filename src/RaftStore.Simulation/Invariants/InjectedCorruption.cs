@@ -29,10 +29,10 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
     /// <summary>The corrupted version; null until the fault has happened.</summary>
     public CorruptKeyVersion? Version { get; set; }
 
-    /// <summary>True once another machine has received the corrupted version.</summary>
+    /// <summary>True once the corrupted value has spread to another machine.</summary>
     public bool HasSpread { get; private set; }
 
-    /// <summary>True if a state contains the corrupted version.</summary>
+    /// <summary>True if the given state contains the corrupted value.</summary>
     public bool IsIn(KvView? view)
     {
         if (Version is null || view is null)
@@ -68,8 +68,8 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
     }
 
     /// <summary>Called when a client received a value. Reads of a corrupted value are left out of the recorded history.</summary>
-    /// <returns>True if the value is corrupted. A corrupted value fails the run, unless this machine's state is corrupted or the corrupted machine has been
-    /// leader.</returns>
+    /// <returns>True if the value is corrupted. A machine may return a corrupted value only if its own state is corrupted, or if the corrupted machine has been
+    /// leader. Any other corrupted response fails the run.</returns>
     public bool IsExpected(SimulatedMachine machine, string? value)
     {
         if (!CorruptKeyVersion.IsCorrupt(value))

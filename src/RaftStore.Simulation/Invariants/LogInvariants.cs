@@ -39,7 +39,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
     }
 
     /// <summary>I3: a committed entry is in the log of every later leader. This rule does not apply to a node that wins an election for an older term after the
-    /// entry was committed. An outdated leader may safely lack the entry, because a quorum has already moved to a newer term.</summary>
+    /// entry was committed. It is safe for an outdated leader to lack a committed entry, because a quorum has already moved to a newer term.</summary>
     public void BecameLeader(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
@@ -86,8 +86,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         }
     }
 
-    // I8, with I2: an entry committed at an index stays committed there, on every node. The check walks back from the commit index through the batches that the
-    // simulator recorded, because the node may have freed its own copies. Returns false if no recorded batch ends at the commit index.
+    // I8, with I2: an entry committed at an index stays committed there, on every node. The check walks back from the commit index. The check uses the
+    // simulator's copies of the batches, because the node may have freed its own. Returns false if no recorded batch ends at the commit index.
     private bool CheckCommitted(NodeId id, EntryId end, long term)
     {
         bool isKnown = _byEnd.ContainsKey(end);
@@ -132,7 +132,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
             return;
         }
 
-        // A lower term on disk means that the old, replaced entry is still there. A higher term on disk may come from a snapshot that includes the entry.
+        // If the disk has a lower term at this index, it still holds an entry that was replaced in memory. A higher term is allowed, because it may be the term
+        // of a snapshot that covers this index.
         seen.Durable = durable;
         long onDisk = invariants.DurableTermAt(machine, durable.Index);
         SimAssert.That(onDisk >= durable.Term,
@@ -178,7 +179,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         /// <summary>The durable index that was last compared with the durable image.</summary>
         public EntryId Durable { get; set; }
 
-        /// <summary>Set when entries are replaced before they are durable; cleared when the log's last entry is durable.</summary>
+        /// <summary>True if entries were replaced before they became durable. The flag is cleared once the whole log is durable.</summary>
         public bool IsTruncatedWhileWriting { get; set; }
     }
 

@@ -73,8 +73,8 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
     /// <summary>Whether the voter voted for the candidate in the given term.</summary>
     public bool HasVoted(NodeId voter, long term, NodeId candidate) => _votes.TryGetValue((voter, term), out NodeId votedFor) && votedFor == candidate;
 
-    // A removed server must not disrupt the cluster: a voter that has applied the removal does not respond to that server's vote requests. The check starts
-    // only once the removal is applied. A voter that has only appended the removal may still send a response that it created earlier.
+    // A removed server must not disrupt the cluster: a voter that has applied the removal does not respond to that server's vote requests. A voter that has
+    // appended the removal but not yet applied it is exempt, because it may still send a response that it created earlier.
     private static void NotForRemoved(SimulatedMachine sender, NodeId candidate)
         => SimAssert.That(
             !sender.Replica!.Status.AppliedConfiguration.WasRemoved(candidate),

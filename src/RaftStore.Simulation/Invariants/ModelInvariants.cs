@@ -22,8 +22,8 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
 
     public ModelKeyspace Keys => _store.Keys;
 
-    /// <summary>A real store that applies settings changes, which the model does not support. The store is created lazily, so that an exception from its
-    /// constructor is reported as a failure of the run.</summary>
+    /// <summary>The model does not support changes to settings, so they are applied to this real store instead. The store is created lazily, so that an
+    /// exception from its constructor is reported as a failure of the run.</summary>
     private KvStore Settings => field ??= new();
 
     /// <summary>The highest revision that a node may have dropped at the given log index, through compaction or the retention settings.</summary>
@@ -75,7 +75,8 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         invariants.Coverage.Hit("state compared with the model");
     }
 
-    /// <summary>Keeps a response for <see cref="CheckResponses"/>. The check is deferred, because the model may lack the entry if the leader crashed.</summary>
+    /// <summary>Keeps a response for <see cref="CheckResponses"/>. The response is checked later, because after a leader crash the model may not have applied
+    /// the request's log entry yet.</summary>
     /// <param name="after">The value of <see cref="Index"/> when the request was sent.</param>
     public void OnResponse(SimulatedRequest request, long after, KvResult result)
     {

@@ -62,7 +62,7 @@ internal sealed class ProgressInvariants
         seen.Keep(core.Term, followers, isSameList);
     }
 
-    /// <summary>The state observed in one incarnation of a process.</summary>
+    /// <summary>The state observed since a process last started.</summary>
     private sealed class ObservedProgress
     {
         public long Durable { get; set; }

@@ -4,8 +4,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks, from the messages alone, that a leader returns a read index only when that is safe (thesis §6.4). Checking the messages finds every unsafe
-/// read index. A client would notice an unsafe read index only if another leader wrote at the same moment.</summary>
+/// <summary>Checks, from the messages alone, that a leader returns a read index only when that is safe (thesis §6.4). Checking only the clients' results would
+/// miss an unsafe read index, unless another leader happened to write at the same moment.</summary>
 internal sealed class ReadInvariants
 {
     private readonly Dictionary<(NodeId From, long Id), PendingReadIndex> _asked = [];
@@ -25,7 +25,7 @@ internal sealed class ReadInvariants
         switch (message)
         {
             case ReadIndexRequest request:
-                // A late response to one request must not be mistaken for the response to another.
+                // Request ids must be unique, so that a late response cannot be matched to the wrong request.
                 SimAssert.That(_ids.Add((request.From, request.Id.Value)),
                     $"{sender.Id} asks for a read index under the id {request.Id.Value}, which it used before");
                 _asked.Add((request.From, request.Id.Value), new PendingReadIndex(_messages, _committed));
@@ -62,7 +62,7 @@ internal sealed class ReadInvariants
         {
             long round = _onResponse.GetValueOrDefault((response.From, response.Term, voter));
 
-            // The follower that requested the read index counts as a confirmation, because it followed this leader when it sent the request.
+            // A follower's request for a read index also counts as that follower's confirmation of the leader.
             confirming += voter == response.From || voter == response.To || _rounds.GetValueOrDefault((response.From, response.Term, round)) > askedAt ? 1 : 0;
         }
 

@@ -11,8 +11,8 @@ internal sealed class RecoveryInvariants(SimulatedWorld world)
 {
     private const long RaiseBy = 1_000_000;
 
-    /// <summary>The approximate number of disk operations of a recovery. This value is slightly too high, so some recoveries finish before their scheduled
-    /// power cut.</summary>
+    /// <summary>The approximate number of disk operations of a recovery. The estimate is slightly high, so some recoveries finish before their scheduled power
+    /// cut.</summary>
     private const int MaxOperations = 80;
 
     private const int MaxCuts = 3;
@@ -23,7 +23,7 @@ internal sealed class RecoveryInvariants(SimulatedWorld world)
     /// else.</summary>
     public void AtEnd()
     {
-        // Use only machines that have applied their whole log. A recovery keeps uncommitted entries, and applying them could change the state.
+        // Use only machines that have applied their whole log. On any other machine, recovery could change the state by applying uncommitted entries.
         SimulatedMachine[] up = [.. world.Machines.Where(machine => machine.Replica is { View: { } view } replica && !machine.IsDamaged
             && replica.Core.LastEntry.Index == view.AppliedIndex && replica.Core.DurableIndex == view.AppliedIndex)];
         if (up.Length == 0)

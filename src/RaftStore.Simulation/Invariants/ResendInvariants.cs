@@ -8,7 +8,8 @@ namespace RaftStore.Simulation.Invariants;
 /// a snapshot only if its log no longer has the needed entries.</summary>
 internal sealed class ResendInvariants(SimulatedWorld world, ClusterInvariants invariants)
 {
-    /// <summary>How long resends are allowed after a fault. The leader resends when the follower rejects a later append, which may take a round trip.</summary>
+    /// <summary>How long resends are allowed after a fault. The leader may need a round trip to learn of a lost entry, because it learns only when the follower
+    /// rejects a later append.</summary>
     private const long MaxRoundTripUs = 3_000_000;
 
     private readonly Dictionary<(NodeId From, NodeId To), SendHistory> _sendHistory = [];
@@ -40,7 +41,7 @@ internal sealed class ResendInvariants(SimulatedWorld world, ClusterInvariants i
         {
             long baseIndex = leader.LogFetchWorker.LogBaseIndex;
 
-            // The leader may repeat a chunk of an installed snapshot until the follower's response arrives.
+            // The follower may already have installed the snapshot. The leader may resend chunks until the follower's response arrives.
             bool hasArrived = follower.Core.CommitIndex >= chunk.Snapshot.LastIncluded.Index;
             SimAssert.That(
                 follower.Core.CommitIndex < baseIndex || hasArrived,
@@ -80,7 +81,8 @@ internal sealed class ResendInvariants(SimulatedWorld world, ClusterInvariants i
     // Counts the messages that the receiver dropped, because it had no capacity or did not understand them.
     private long DroppedBy(NodeId id) => world.Machine(id)?.Replica is { } replica ? replica.Counters.AppendsDropped + replica.Core.DroppedMessages : -1;
 
-    /// <summary>Records when each batch was last sent, and how many messages the receiver had dropped by then. The key is the batch's first index.</summary>
+    /// <summary>Records when each batch was last sent, and how many messages the receiver had dropped by then. Batches are looked up by their first log
+    /// index.</summary>
     private sealed class SendHistory(long term)
     {
         public long Term { get; } = term;

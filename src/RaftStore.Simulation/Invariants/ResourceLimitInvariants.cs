@@ -11,11 +11,12 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>I12: every queue, table and buffer stays within its limit. Runs are too short to reach the larger limits, so each usage counter is also recomputed
-/// from the actual objects. Recomputing the counters reveals double counting and leaks long before the limit is reached.</summary>
+/// <summary>I12: every queue, table and buffer stays within its limit. A run is too short to reach the larger limits, so the check also compares each usage
+/// counter with the objects that it counts. Recomputing the counters from the objects reveals double counting and leaks long before the limit is
+/// reached.</summary>
 internal static class ResourceLimitInvariants
 {
-    /// <summary>The maximum writable space of a log, in bytes: the active segment, the recycled segments, and one more segment.</summary>
+    /// <summary>The limit on the bytes that wait to be logged: the size of the active segment, all recycled segments and one extra segment.</summary>
     private static readonly long MaxLogBytes = (SimulatedMachine.Wal.MaxRecycledSegments + 2) * SimulatedMachine.Wal.SegmentBytes;
 
     /// <summary>Called after an iteration of a machine's event loop.</summary>
@@ -34,8 +35,8 @@ internal static class ResourceLimitInvariants
         }
     }
 
-    /// <summary>Called when a starting node has read its disk. Startup must not need more memory than the running node did. Startup must therefore apply and
-    /// free every entry, except those that can still be truncated or that a follower may need.</summary>
+    /// <summary>Called when a starting node has read its disk. Startup must not need more memory than the running node did. Startup may keep a log entry in
+    /// memory only if the entry can still be truncated, or if a follower may need it.</summary>
     public static void CheckStart(NodeId id, RecoveredNode recovered)
     {
         RecoveredLog found = recovered.Found;
@@ -52,7 +53,7 @@ internal static class ResourceLimitInvariants
     {
         RaftLog log = core.Log;
 
-        // Entries that are not yet on this node's disk stay in memory, even beyond the limit CatchUpBytes.
+        // Entries that are not yet on this node's disk stay in memory, even if they exceed the CatchUpBytes limit.
         bool mustKeep = log.Count > 0 && log[0].LastIndex > core.DurableIndex;
         Check(id, "bytes of applied entries that are kept", mustKeep ? 0 : log.AppliedBytes, core.Options.CatchUpBytes);
         Check(id, "reads waiting for a confirmation", core.ReadsWaiting, core.Options.MaxPendingReads);

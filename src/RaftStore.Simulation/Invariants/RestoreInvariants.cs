@@ -6,8 +6,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Restores a backup into an empty directory, with a power cut at a random operation. Afterwards, a starting node must either find the complete state
-/// or use none of the restored data.</summary>
+/// <summary>Restores a backup into an empty directory, with a power cut at a random operation. A node that starts after the power cut must use either all of
+/// the restored data or none of it.</summary>
 internal static class RestoreInvariants
 {
     private const long RaiseBy = 1_000_000;
@@ -60,7 +60,7 @@ internal static class RestoreInvariants
 
         if (identity.State == BootstrapPhase.Forming)
         {
-            // A restored node is the only initial member, so it would complete the bootstrap at startup. Complete the bootstrap here in the same way.
+            // Mark the bootstrap as complete, as a real restored node does at startup because it is the only initial member.
             directory.WriteIdentity(identity with { State = BootstrapPhase.Formed });
         }
 

@@ -8,14 +8,15 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Checks a node whose disk was restored from an older copy. A heartbeat may reveal that the copy lacks acknowledged entries. A node that detects lost
-/// entries must stop before it sends anything. If the node does not know the leader, it stops only after a long time without a leader. The check starts a
-/// shadow node on a copy of a live machine's disk, outside the simulated cluster. Heartbeats sent to the original machine are forwarded to the shadow
-/// node.</summary>
+/// entries must stop before it sends anything. If the leader is missing from the node's outdated configuration, the node stops only after it has had no leader
+/// for a long time. The check starts an extra node (the shadow node) outside the simulated cluster, on a copy of a live machine's disk. The node on the copied
+/// disk receives a heartbeat that was sent to the original machine.</summary>
 internal sealed class StaleDiskInvariants(SimulatedWorld world)
 {
     private const int CopiesOneIn = 200;
 
-    /// <summary>How long a shadow node goes without a leader, in milliseconds: more than twice the longest election timeout.</summary>
+    /// <summary>How long the node on the copied disk runs without a leader, in milliseconds. The value is more than twice the longest election
+    /// timeout.</summary>
     private const int WithoutLeaderMs = 4100;
 
     private readonly RandomStream _random = new(world.Seed, "older copies");
@@ -118,7 +119,7 @@ internal sealed class StaleDiskInvariants(SimulatedWorld world)
         /// <inheritdoc/>
         public void Follow(Configuration configuration)
         {
-            // A shadow node connects to no peers.
+            // The node on the copied disk connects to no peers.
         }
 
         public void Dispose()

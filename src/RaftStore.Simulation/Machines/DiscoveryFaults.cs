@@ -40,7 +40,7 @@ public sealed record DiscoveryFaults
     /// <summary>Mean time between disk losses of machines without a cluster, in milliseconds; 0 for none.</summary>
     public int WipeEveryMs { get; init; }
 
-    /// <summary>Maximum duration of these faults, in milliseconds. A cluster must form once the faults have ended.</summary>
+    /// <summary>The maximum duration of the discovery faults, in milliseconds. A cluster must form once the faults have ended.</summary>
     public required int FaultyMs { get; init; }
 
     /// <summary>Draws the faults for a seed; null if the run uses a static list of initial members.</summary>

@@ -31,8 +31,8 @@ public sealed record FaultProfile
     /// <summary>Mean time between periods with little or no free disk space, in milliseconds; 0 for none.</summary>
     public int DiskFullEveryMs { get; init; }
 
-    /// <summary>Mean time between faults that damage data already on a disk, in milliseconds; 0 for none. A damaged disk may make its machine unusable. Used
-    /// only in runs that do not tamper with a machine's state.</summary>
+    /// <summary>Mean time between faults that damage data already on a disk, in milliseconds; 0 for none. A damaged disk may make its machine unusable. Disks
+    /// are damaged only in runs without false state hashes or corrupted state.</summary>
     public int DamageEveryMs { get; init; }
 
     /// <summary>How many log writes in a thousand hang, for up to three seconds.</summary>
@@ -59,10 +59,11 @@ public sealed record FaultProfile
     /// <summary>Mean time between an operator's membership changes, in milliseconds; 0 for none.</summary>
     public required int MembershipEveryMs { get; init; }
 
-    /// <summary>Mean time between losses of a whole disk, in milliseconds; 0 for none. Only in runs with membership changes.</summary>
+    /// <summary>Mean time between losses of a whole disk, in milliseconds; 0 for none. Disks are lost only in runs with membership changes.</summary>
     public required int WipeEveryMs { get; init; }
 
-    /// <summary>Whether one machine receives false state hashes. Requires a fixed membership and enough other machines that can lead.</summary>
+    /// <summary>Whether one machine receives false state hashes. This fault is used only if the membership is fixed and enough other machines can become
+    /// leader.</summary>
     public required bool FalsifiesHashes { get; init; }
 
     /// <summary>Whether one machine's state is corrupted. This fault has the same preconditions as <see cref="FalsifiesHashes"/>; no run has both

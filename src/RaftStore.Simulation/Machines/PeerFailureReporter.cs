@@ -32,7 +32,7 @@ internal sealed class PeerFailureReporter(SimulatedWorld world)
         }
     }
 
-    // This report may arrive before the peer's last frames, which cannot happen with the real transport.
+    // Unlike the real transport, the simulator may report a disconnection before the peer's last frames have arrived.
     private void Report(SimulatedMachine to, NodeId down)
     {
         long maxDelayUs = world.Network.Faults.MaxDelayUs;

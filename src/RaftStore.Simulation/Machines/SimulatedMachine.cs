@@ -103,7 +103,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     public bool IsPaused { get; private set; }
 
-    /// <summary>Incremented whenever the process starts or ends. Events scheduled for an earlier incarnation are skipped.</summary>
+    /// <summary>A counter that increases whenever the process starts or ends. Events that an earlier process scheduled are skipped.</summary>
     public int Incarnation { get; private set; }
 
     /// <summary>The machine's own monotonic clock, in milliseconds.</summary>
@@ -123,7 +123,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         Id = identity.Node;
     }
 
-    /// <summary>Records that the machine lost its disk before it ever ran as the given member.</summary>
+    /// <summary>Records that the machine was assigned the given member id, but lost its disk before it could start as a member.</summary>
     public void MarkLost(NodeId id)
     {
         Id = id;
@@ -338,7 +338,8 @@ internal sealed class SimulatedMachine : IPeerTransport
         }
     }
 
-    /// <summary>Schedules an action in this incarnation of the process. If the process is paused, the action waits until the process resumes.</summary>
+    /// <summary>Schedules an action, which is skipped if the current process ends first. If the process is paused, the action waits until the process
+    /// resumes.</summary>
     public void Schedule(long delayUs, Action happen)
     {
         int incarnation = Incarnation;

@@ -4,8 +4,9 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>Decides which machines may be lost permanently. The remaining machines must form a quorum of the active configuration (of both voter sets, if it is
-/// joint), and of any configuration that may follow automatically. Because a quorum always survives, a stuck cluster indicates a bug.</summary>
+/// <summary>Decides which machines may be lost permanently. The remaining machines must form a quorum of the active configuration, and of any configuration
+/// that may follow automatically. A joint configuration needs a quorum of both voter sets. Because a quorum always survives, a stuck cluster indicates a
+/// bug.</summary>
 internal sealed class FaultBudget
 {
     private readonly SimulatedWorld _world;
@@ -43,7 +44,8 @@ internal sealed class FaultBudget
         return true;
     }
 
-    /// <summary>Draws the machines that stay broken in the second phase: none, the largest zone or as many as the cluster can tolerate.</summary>
+    /// <summary>Randomly chooses the machines that stay broken after the faults end. The choice is no machines, the largest zone, or as many machines as the
+    /// cluster can tolerate.</summary>
     public IReadOnlyList<SimulatedMachine> DrawPermanentFailures()
     {
         List<SimulatedMachine> broken = [];
@@ -51,7 +53,7 @@ internal sealed class FaultBudget
             .Where(CanLose).MaxBy(machines => machines.Length);
         if ((_random.OneIn(2) && zone is null) || _membership.IsChangingVoters || _world.Profile.FalsifiesHashes || _world.Profile.CorruptsState)
         {
-            // Let every machine recover. A pending membership change may need every machine, and a quarantined machine cannot replace a broken leader.
+            // Let every machine recover. A pending membership change may need all machines. A quarantined machine cannot take over from a broken leader.
             return broken;
         }
 
@@ -75,7 +77,7 @@ internal sealed class FaultBudget
         return broken;
     }
 
-    /// <summary>The last committed configuration, and every newer configuration in a machine's log. Whichever machine is elected leader, it uses one of these
+    /// <summary>The last committed configuration, and every newer configuration in a machine's log. The next leader will use one of these
     /// configurations.</summary>
     private IEnumerable<Configuration> PossibleConfigurations()
     {
@@ -90,7 +92,7 @@ internal sealed class FaultBudget
         }
     }
 
-    // Assume that any learner may already have been promoted to a voter. A leader promotes learners automatically, and is slow to notice that a learner is
+    // Assume that any learner may already have been promoted to a voter. A leader may automatically promote a learner before it notices that the learner is
     // down.
     private IEnumerable<IReadOnlyCollection<NodeId>> PossibleVoters()
     {

@@ -11,8 +11,8 @@ internal sealed class MembershipWorkload
 {
     private const int Operators = 2;
 
-    /// <summary>How long a request may still take effect after the operator's timeout, in microseconds. The value exceeds both the longest frame delay and the
-    /// longest pause that a leader can survive with the request still in its queue.</summary>
+    /// <summary>How long a request may still take effect after the operator's timeout, in microseconds. The value exceeds the longest network delay. The value
+    /// also exceeds the longest pause after which a leader could still handle the queued request.</summary>
     private const long LingerUs = 3_000_000;
 
     private const int MaxReadReplicas = 3;
@@ -47,7 +47,7 @@ internal sealed class MembershipWorkload
     /// <summary>True while a request may still remove or add voters.</summary>
     public bool IsChangingVoters => _world.Events.NowUs < _votersQuietFromUs || _operations.Any(operation => operation.ChangesVoters);
 
-    /// <summary>True while a leader may not have noticed a lost disk. No voters are removed while this property is true.</summary>
+    /// <summary>True if a disk was lost so recently that the leader may not have noticed yet. No voters are removed soon after a disk loss.</summary>
     public bool IsDiskLossRecent => _world.Events.NowUs < _wipedUs + LingerUs;
 
     /// <summary>True if nothing is pending.</summary>
@@ -67,7 +67,7 @@ internal sealed class MembershipWorkload
         }
     }
 
-    /// <summary>True if the machines of this name run with <c>--read-replica</c>.</summary>
+    /// <summary>True if the member with the given name runs with <c>--read-replica</c>.</summary>
     public bool IsReadReplica(string name) => _readReplicas.Contains(name);
 
     /// <summary>Records that an admin operation has started.</summary>
@@ -199,7 +199,8 @@ internal sealed class MembershipWorkload
         Join(machine, autoPromote: true, NodeId.None);
     }
 
-    // Checks how initial members treat a node with an empty disk, by running the product's bootstrap protocol without a network.
+    // Checks that a node with an empty disk stops when it meets an initial member of a bootstrapped cluster. The check runs the product's bootstrap protocol
+    // without a network.
     private void BootstrapAgain(string name)
     {
         BootstrapProtocol empty = new(name, _world.InitialMembers, identity: null, _random.NextBits);

@@ -70,7 +70,7 @@ internal sealed class SimulatedOperator
 
     private bool TryPromote(SimulatedMachine asked, Configuration members)
     {
-        // Do not promote soon after a disk loss. A promotion needs enough live voters, and the leader may still count the lost voter as live.
+        // Do not promote a learner soon after a disk loss. A promotion needs enough live voters, and the leader may still count the lost voter as live.
         return !members.Learners.IsEmpty && !_membership.IsDiskLossRecent
             && Change(asked, new LearnerPromotion(members.Learners[_random.Below(members.Learners.Length)].Id));
     }

@@ -44,7 +44,7 @@ internal sealed class SimulatedLink
         /// <summary>The time at which all queued frames will have been sent. Used only if the bandwidth is limited.</summary>
         public long FreeAtUs { get; set; }
 
-        /// <summary>The latest arrival time of any frame from before a reconnection.</summary>
+        /// <summary>The time by which all frames sent before the last reconnection will have arrived.</summary>
         public long OlderArriveUntilUs { get; set; }
     }
 }

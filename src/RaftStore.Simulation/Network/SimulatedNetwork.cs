@@ -66,7 +66,8 @@ public sealed class SimulatedNetwork
     /// <summary>Until <see cref="Reconnect"/>, the sender uses dead connections, and all its frames are lost.</summary>
     public void HalfOpen(NodeId from, NodeId to) => LinkOf(from, to).IsHalfOpen = true;
 
-    /// <summary>Replaces the connections of a direction. Frames in flight on the old connections may arrive after newer frames.</summary>
+    /// <summary>Replaces the connections that carry frames from one machine to another. Frames in flight on the old connections may arrive after newer
+    /// frames.</summary>
     public void Reconnect(NodeId from, NodeId to) => MakeAnew(LinkOf(from, to));
 
     /// <summary>Called when a process has restarted. The machines that were connected to the previous process reconnect.</summary>

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Simulation.Tracing;
 
-/// <summary>Counts how often a run reached each coverage point. A point that no run reaches is a gap in the tests.</summary>
+/// <summary>Counts how often a run reached each coverage point. A coverage point that no run reaches indicates a gap in the tests.</summary>
 internal sealed class CoverageCounters
 {
     private readonly Dictionary<string, long> _hits = new(StringComparer.Ordinal);

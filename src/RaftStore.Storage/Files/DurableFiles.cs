@@ -10,7 +10,7 @@ internal static class DurableFiles
     internal static string Combine(string directory, string name) => directory.EndsWith('/') ? directory + name : directory + "/" + name;
 
     /// <summary>Creates a directory and its missing parents, and syncs the parent of each created directory. Without these syncs, a power failure could remove
-    /// the directory. A node whose directory has vanished would assume that it is new, or that it has no snapshots.</summary>
+    /// the directory. A node that lost a directory would behave like a new node, or like a node without snapshots.</summary>
     internal static void CreateDirectory(IFileSystem files, string path)
     {
         string? parent = Path.GetDirectoryName(path);

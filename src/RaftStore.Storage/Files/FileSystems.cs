@@ -15,7 +15,8 @@ public static class FileSystems
     /// paths.</summary>
     public static bool IsSpecialFile(string path) => OperatingSystem.IsLinux() ? PosixFileSystem.IsSpecialFile(path) : PortableFileSystem.IsDevice(path);
 
-    /// <summary>Follows symbolic links to their final target, which may not exist yet. Renaming a file to the returned path leaves the links intact.</summary>
+    /// <summary>Follows symbolic links to their final target, which may not exist yet. A caller can replace the file at the returned path without breaking the
+    /// symbolic links.</summary>
     /// <exception cref="StorageIoException">The target's directory does not exist, or the links form a cycle.</exception>
     public static string FollowLinks(string path) => OperatingSystem.IsLinux() ? PosixFileSystem.FollowLinks(path) : PortableFileSystem.FollowLinks(path);
 

@@ -38,11 +38,11 @@ public interface IFileSystem
     /// <summary>The names (without path) of the directories in a directory, in ordinal order.</summary>
     IReadOnlyList<string> ListDirectories(string directory);
 
-    /// <summary>Renames a file or a directory. A file replaces any file at the target; a directory replaces only an empty directory. Durable only after
-    /// <see cref="SyncDirectory"/> of each directory involved.</summary>
+    /// <summary>Renames a file or a directory. A file replaces any file at the target; a directory replaces only an empty directory. The rename is durable only
+    /// after <see cref="SyncDirectory"/> has been called on each directory involved.</summary>
     void Rename(string from, string to);
 
-    /// <summary>Removes a file. Durable only after <see cref="SyncDirectory"/>.</summary>
+    /// <summary>Removes a file. The removal is durable only after <see cref="SyncDirectory"/>.</summary>
     void Delete(string path);
 
     /// <summary>Removes an empty directory. Durable only after <see cref="SyncDirectory"/>.</summary>
@@ -51,7 +51,7 @@ public interface IFileSystem
     /// <summary>Syncs a directory, so that all creations, renames and deletions in it are durable.</summary>
     void SyncDirectory(string directory);
 
-    /// <summary>Free bytes for files in that directory, as reported by the system; <c>long.MaxValue / 2</c> if there is no limit.</summary>
+    /// <summary>The free space for files in the given directory, in bytes, as reported by the system; <c>long.MaxValue / 2</c> if there is no limit.</summary>
     long FreeBytes(string directory);
 
     /// <summary>Takes a lock, which the system releases when the process ends. Creates the file if necessary.</summary>

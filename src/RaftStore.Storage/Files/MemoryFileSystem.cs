@@ -6,7 +6,7 @@ public sealed class MemoryFileSystem : IFileSystem
 {
     private readonly Lock _gate = new();
 
-    /// <summary>Files and directories by path. A directory has no content.</summary>
+    /// <summary>Files and directories by path. The value is null for a directory.</summary>
     private readonly SortedDictionary<string, FileContent?> _entries = new(StringComparer.Ordinal) { [""] = null, ["."] = null };
     private readonly HashSet<FileContent> _locked = [];
 

@@ -33,7 +33,7 @@ internal sealed class PeriodicSyncWriter(IFile file) : IDisposable
 
     /// <summary>Rewrites the existing bytes after the current position. Pages written by an earlier process may be marked clean even though they never reached
     /// the disk.</summary>
-    /// <param name="leftBytes">The end offset of the existing bytes.</param>
+    /// <param name="leftBytes">The offset at which the file's existing data ends.</param>
     internal void RewriteExisting(long leftBytes)
     {
         byte[] piece = new byte[Math.Clamp(leftBytes - WrittenBytes, 0, MaxUnsyncedBytes)];

@@ -63,7 +63,7 @@ public sealed class PortableFileSystem : IFileSystem
     /// <inheritdoc/>
     public void Delete(string path) => Run("unlink", path, () =>
     {
-        // GetAttributes throws if the file is missing; File.Delete would not.
+        // File.Delete ignores a missing file, so call GetAttributes first, which throws in that case.
         _ = File.GetAttributes(path);
         File.Delete(path);
     });
@@ -142,7 +142,8 @@ public sealed class PortableFileSystem : IFileSystem
         return new PortableFile(path, new FileStream(path, options));
     });
 
-    /// <summary>Whether the path is a directory; null if it does not exist. Unlike <see cref="File.Exists"/>, this method reports all other errors.</summary>
+    /// <summary>Whether the path is a directory; null if it does not exist. Unlike <see cref="File.Exists"/>, this method throws on any error other than "not
+    /// found".</summary>
     private static bool? IsDirectory(string path)
     {
         try

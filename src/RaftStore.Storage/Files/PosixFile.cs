@@ -108,7 +108,7 @@ internal sealed class PosixFile : IFile
     {
         if (_descriptor >= 0)
         {
-            // Ignore the result. Data that must be durable is already synced, and Linux closes the descriptor in any case.
+            // Ignore errors from close. All data that must be durable is already synced, and Linux releases the descriptor even if close fails.
             _ = Libc.Close(_descriptor);
             _descriptor = -1;
         }

@@ -9,7 +9,7 @@ public sealed class PosixFileSystem : IFileSystem
     private const uint FileMode = 0x180;      // 0600
     private const uint DirectoryMode = 0x1C0; // 0700
 
-    /// <summary>The maximum number of symbolic links to follow. Linux has the same limit on symbolic links.</summary>
+    /// <summary>The maximum number of symbolic links to follow, the same as in Linux.</summary>
     private const int MaxLinks = 40;
 
     /// <summary>Checks that this is Linux.</summary>
@@ -198,8 +198,8 @@ public sealed class PosixFileSystem : IFileSystem
         }
     }
 
-    /// <summary>Only a "not found" error means that the path is missing. Permission and disk errors throw an exception, because callers would recreate a file
-    /// that was reported as missing.</summary>
+    /// <summary>Only a "not found" error means that the path is missing. Permission and disk errors throw an exception, so that a caller never mistakes an
+    /// existing file for a missing one and recreates it.</summary>
     private static bool Exists(string path)
     {
         if (Libc.Access(path, Libc.Exists) == 0)

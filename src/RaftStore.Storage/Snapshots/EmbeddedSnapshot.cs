@@ -15,7 +15,7 @@ public static class EmbeddedSnapshot
     private const int EndBytes = 2 * sizeof(long);
     private const ulong Magic = 0x31444150_50414E53;
 
-    /// <summary>The bytes between the snapshot and the SHA-256.</summary>
+    /// <summary>Builds the padding that goes between the snapshot and the file's final SHA-256 hash.</summary>
     /// <param name="snapshotBytes">The snapshot's length.</param>
     public static byte[] PaddingAfter(long snapshotBytes)
     {

@@ -133,7 +133,7 @@ public sealed class SnapshotStore
 
     /// <summary>Stores a chunk of another node's snapshot. Only one snapshot is received at a time: starting another discards the first. A chunk that is a
     /// duplicate, or that would leave a gap, changes nothing. If an earlier process received a part of the same snapshot, that part is reused. Any corruption
-    /// in that part is detected when the whole file is verified.</summary>
+    /// in the reused data is detected when the whole file is verified.</summary>
     /// <returns>How many bytes of the file have been received without a gap.</returns>
     /// <exception cref="StorageIoException">The disk is full or failed. The received part is dropped.</exception>
     public long Receive(SnapshotMetadata metadata, long offsetBytes, ReadOnlySpan<byte> chunk)

@@ -4,7 +4,7 @@ namespace RaftStore.Storage.Wal;
 
 /// <summary>The state hash that a node computed at an entry. A replay of the log must produce the same hash. The default value means no checkpoint.</summary>
 /// <param name="Entry">A committed entry, the last one of its batch.</param>
-/// <param name="StateHash">The state hash after that entry.</param>
+/// <param name="StateHash">The state hash after <paramref name="Entry"/> was applied.</param>
 public readonly record struct Checkpoint(EntryId Entry, UInt128 StateHash);
 
 /// <summary>Holds the newest <see cref="Checkpoint"/>. The file is not synced. A power failure may leave an older checkpoint, which is still valid.</summary>

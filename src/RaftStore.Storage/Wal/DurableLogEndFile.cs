@@ -9,8 +9,9 @@ namespace RaftStore.Storage.Wal;
 /// <param name="Epoch">How many times the log has been opened, including this time.</param>
 internal readonly record struct DurableLogEnd(LogPosition Position, uint Chain, long LastIndex, uint Epoch);
 
-/// <summary>Records how far the log is durable. This file is updated after every log sync, before the sync is reported. The file itself is not synced, so its
-/// value is exact after a process crash but may be stale after a power failure. A bad record before the durable end is bit rot, never a torn write.</summary>
+/// <summary>Records how far the log is durable. This file is updated after every log sync, before the sync is reported. Updates of this file are not synced.
+/// The recorded position survives a process crash, but may be stale after a power failure. A bad record before the durable end is bit rot, never a torn
+/// write.</summary>
 /// <remarks>
 /// The payload of a slot:
 /// <code>
@@ -29,7 +30,8 @@ internal sealed class DurableLogEndFile : IDisposable
     /// <summary>The durable end of a new, empty log.</summary>
     internal static readonly DurableLogEnd Beginning = new(new LogPosition(1, 0), 0, 0, 0);
 
-    /// <summary>Maximum epoch; a log opened every second for a century stays below it.</summary>
+    /// <summary>The maximum epoch (the number of times the log has been opened). Opening the log every second for a century would not reach this
+    /// limit.</summary>
     private const uint MaxEpoch = uint.MaxValue - 1;
 
     private const uint Magic = 0x45445352; // "RSDE"
@@ -55,7 +57,8 @@ internal sealed class DurableLogEndFile : IDisposable
 
     /// <summary>Opens the file.</summary>
     /// <exception cref="DataDirectoryException">The file holds an invalid value, or both slots are damaged. A crash cannot invalidate the file or damage both
-    /// slots. The slots are in separate sectors and are written alternately. Both slots were durable before the first segment was started.</exception>
+    /// slots. The slots are in separate sectors and are written alternately. Both slots are written and synced before the log gets its first
+    /// segment.</exception>
     internal static DurableLogEndFile Open(IFileSystem files, string directory, ClusterId cluster)
     {
         Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
@@ -77,7 +80,7 @@ internal sealed class DurableLogEndFile : IDisposable
         return new DurableLogEndFile(slots, end);
     }
 
-    /// <summary>Writes a new end, without syncing it.</summary>
+    /// <summary>Records how far the log is now durable, without syncing this file.</summary>
     internal void Write(DurableLogEnd end)
     {
         Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];

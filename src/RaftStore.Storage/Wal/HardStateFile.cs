@@ -53,7 +53,7 @@ internal sealed class HardStateFile : IDisposable
     }
 
     /// <summary>Rewrites and syncs both copies, even if they already match. The previous process may have died before syncing a copy, or the sync may have
-    /// failed. A copy that looks intact may therefore exist only in the page cache.</summary>
+    /// failed. A copy of the term and vote can look intact even though it exists only in the page cache.</summary>
     internal void Repair() => Write(Value);
 
     /// <summary>Makes a value durable.</summary>

@@ -13,8 +13,8 @@ public sealed class LiveLogReader(string directory, ClusterId cluster)
     private EntryId _snapshot;
     private bool _continuesFromSnapshot;
 
-    /// <summary>The last entry that startup would recover, as of the last read. If the log has nothing after the snapshot, this is the snapshot's last
-    /// entry.</summary>
+    /// <summary>The last entry that startup would recover, as of the last read. If the log has no entries after the snapshot, this property returns the
+    /// snapshot's last entry.</summary>
     public EntryId Last => _continuesFromSnapshot && _scanned!.Replay.Extent.Last is var last && last.Index > _snapshot.Index ? last : _snapshot;
 
     /// <summary>Term and vote at the last read.</summary>
@@ -27,10 +27,10 @@ public sealed class LiveLogReader(string directory, ClusterId cluster)
     /// <summary>Reads the log.</summary>
     /// <param name="files">The disk.</param>
     /// <param name="snapshot">As for <see cref="WriteAheadLog.Open"/>.</param>
-    /// <param name="isUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the last successful read. A file
-    /// that was shorter than n bytes counts as changed if it has grown. The callback may always return false.</param>
-    /// <exception cref="DataDirectoryException">No log exists, or <see cref="WriteAheadLog.Open"/> would reject it. After this exception, the next read starts
-    /// from scratch.</exception>
+    /// <param name="isUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the last successful read.
+    /// Appending to a file counts as a change if the new bytes are within the first n bytes. Returning false is always safe.</param>
+    /// <exception cref="DataDirectoryException">No log exists, or <see cref="WriteAheadLog.Open"/> would reject it. After a failed read, the next call reads
+    /// the whole log again.</exception>
     public void Read(IFileSystem files, EntryId snapshot, Func<string, long, bool> isUnchanged)
     {
         // A scan modifies the previous scan's result, so that result must be discarded if the scan fails.

@@ -32,7 +32,7 @@ internal sealed class LogMetadata
     /// <summary>The last entry that a snapshot is known to cover.</summary>
     internal long CoveredIndex { get; private set; }
 
-    /// <summary>The first index and the term of each run of entries with the same term, after <see cref="Base"/>.</summary>
+    /// <summary>The terms of the entries after <see cref="Base"/>, each with the index of its first entry.</summary>
     internal ImmutableArray<(long FirstIndex, long Term)> Terms => [.. _terms];
 
     /// <summary>How many times <see cref="Base"/> or <see cref="Terms"/> have changed.</summary>
@@ -61,7 +61,7 @@ internal sealed class LogMetadata
         }
     }
 
-    /// <summary>Records that the log now ends in <paramref name="last"/>, after a truncation record of <c>recordBytes</c> bytes.</summary>
+    /// <summary>Records that the log was truncated after <paramref name="last"/>. <c>recordBytes</c> is the size of the truncation record.</summary>
     internal void TruncateTo(EntryId last, long recordBytes)
     {
         Changes++;
@@ -78,8 +78,8 @@ internal sealed class LogMetadata
         Last = last;
         _totalBytes += recordBytes;
 
-        // The bytes of the truncated entries are still on disk. Attribute the truncated bytes to the new last entry, so that they are subtracted when that
-        // entry is purged.
+        // The bytes of the truncated entries are still on disk. Count the truncated bytes as part of the last remaining entry, so that purging that entry
+        // subtracts them from the log's size.
         while (_marks.Count > 0 && _marks[^1].LastIndex >= last.Index)
         {
             _marks.RemoveAt(_marks.Count - 1);
@@ -109,8 +109,8 @@ internal sealed class LogMetadata
         CoveredIndex = Math.Max(CoveredIndex, index);
     }
 
-    /// <summary>Returns the index to purge up to, so that at most the given number of bytes remain. Byte totals are known only at marks, so the result is
-    /// rounded up to the next mark.</summary>
+    /// <summary>Returns how far the log must be purged so that at most the given number of bytes remain. The log's size is sampled only at some indexes, so the
+    /// result is rounded up to the next sampled index.</summary>
     internal long IndexBefore(long bytes)
     {
         if (_totalBytes - _purgedTotalBytes <= bytes)

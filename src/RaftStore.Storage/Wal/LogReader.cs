@@ -13,7 +13,7 @@ public sealed record LogSlice(EntryId Before, IReadOnlyList<EntryBatch> Batches)
 /// <see cref="SegmentMap"/> is replaced before a segment is recycled, so the reader can distinguish a purge from corruption.</remarks>
 public sealed class LogReader
 {
-    /// <summary>The maximum number of cached read positions. Only one position is needed for each follower that is catching up.</summary>
+    /// <summary>The maximum number of cached read positions. Each follower that is catching up needs only one cached position.</summary>
     private const int MaxCursors = 16;
 
     private readonly IFileSystem _files;
@@ -45,7 +45,7 @@ public sealed class LogReader
     public EntryId Base => _map.Base;
 
     /// <summary>Reads consecutive batches from the log.</summary>
-    /// <param name="notAfter">An upper bound on both index and term. Reading starts after the last entry within this bound.</param>
+    /// <param name="notAfter">Reading starts after the last entry whose index and term are both no higher than in this argument.</param>
     /// <param name="upTo">Reading stops at the batch that contains this index. The index must be committed, and durable on this node.</param>
     /// <param name="maxBytes">Stop before the result exceeds this many bytes; a single larger batch is returned alone.</param>
     /// <returns>Null if the requested entries were purged.</returns>
@@ -69,7 +69,7 @@ public sealed class LogReader
             }
             catch (StorageException) when (map != _map)
             {
-                // The map changed during the read: a segment was purged, or the log continues in a new segment. Retry with the new map.
+                // The segment map changed during the read: a segment was purged, or the log continues in a new segment. Retry with the new segment map.
             }
         }
     }
@@ -172,7 +172,7 @@ public sealed class LogReader
             return true;
         }
 
-        // Starts reading a segment, and checks against its header that the previous segment was read to the end.
+        // Starts reading a segment. The segment's header says where the previous segment ends, so check that no record was skipped.
         private void Begin(SegmentReader reader)
         {
             if (!SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out SegmentHeader header, out uint crc, out _)

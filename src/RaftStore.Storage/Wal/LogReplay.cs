@@ -10,7 +10,7 @@ internal sealed class LogReplay
     private bool _hasPassedSnapshot;
 
     /// <summary>Starts with an empty log.</summary>
-    /// <param name="before">The entry before the first segment.</param>
+    /// <param name="before">The id of the entry that precedes the first entry of the oldest segment.</param>
     /// <param name="maxTerm">The node's current term. No entry can have a higher term, because a term is durable before its entries are written.</param>
     /// <param name="markStepBytes">For <see cref="LogMetadata"/>.</param>
     internal LogReplay(EntryId before, long maxTerm, long markStepBytes)
@@ -60,7 +60,7 @@ internal sealed class LogReplay
             return $"a record truncates the log after entry {last}, although entry {Delivered} was committed";
         }
 
-        // A truncation must end at a batch boundary. The boundary cannot be checked if the new last entry was purged.
+        // A truncation must end at a batch boundary. Skip the check if the log is truncated to an entry that was already purged.
         int keep = _entries.FindLastIndex(entry => entry.Last.Index <= last.Index) + 1;
         EntryId kept = keep > 0 ? _entries[keep - 1].Last : Delivered.Index > Extent.Base.Index ? Delivered : Extent.Base;
         if (last.Index >= Extent.Base.Index && kept != last)
@@ -73,7 +73,7 @@ internal sealed class LogReplay
         return null;
     }
 
-    /// <summary>Empties the log, so that the next entry follows <paramref name="last"/>.</summary>
+    /// <summary>Discards all entries, and continues the log after the entry <paramref name="last"/>.</summary>
     /// <returns>The error, or null.</returns>
     internal string? Reset(EntryId last)
     {
@@ -122,8 +122,8 @@ internal sealed class LogReplay
         _entries.RemoveRange(0, count);
     }
 
-    /// <summary>Checks whether the log continues from the snapshot. A log without the snapshot's last entry is discarded. The log can lack that entry if the
-    /// process died after renaming the snapshot but before writing the reset record.</summary>
+    /// <summary>Checks whether the log continues from the snapshot. A log without the snapshot's last entry is discarded. The snapshot's last entry can be
+    /// missing from the log if the process died after renaming the snapshot but before writing the reset record.</summary>
     /// <param name="error">Why the log and the snapshot are inconsistent, or null.</param>
     internal bool ContinuesFrom(EntryId snapshot, out string? error)
     {

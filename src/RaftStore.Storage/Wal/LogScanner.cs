@@ -8,7 +8,7 @@ internal sealed class ScannedLog
     /// <summary>The segments in use, oldest first, without a gap. New records are appended to the last segment.</summary>
     internal List<LogSegment> Segments { get; } = [];
 
-    /// <summary>The unused files after the last segment. These spare files will become the next segments.</summary>
+    /// <summary>The unused files after the last segment. Spare files are used for future segments.</summary>
     internal List<long> Spares { get; } = [];
 
     /// <summary>Files before the first segment: left over from a purge that a crash interrupted.</summary>
@@ -16,8 +16,8 @@ internal sealed class ScannedLog
 
     internal required LogReplay Replay { get; init; }
 
-    /// <summary>The segment that the error names if the start of the log is missing: normally the oldest segment in use. A leftover file directly before the
-    /// oldest segment is named instead, because that file may be the missing segment with a damaged header.</summary>
+    /// <summary>The segment to report in the error message if the start of the log is missing. Normally the oldest segment in use is reported. If an unused
+    /// file directly precedes the oldest segment, that file is reported, because it may be the missing segment with a damaged header.</summary>
     internal long GapSequence
     {
         get
@@ -30,7 +30,7 @@ internal sealed class ScannedLog
     /// <summary>The position of the next record.</summary>
     internal LogPosition End { get; set; }
 
-    /// <summary>The checksum of the last record, or of its segment's header.</summary>
+    /// <summary>The checksum of the last record; if the last segment has no records, the checksum of the segment's header.</summary>
     internal uint Chain { get; set; }
 
     /// <summary>The highest commit index seen.</summary>
@@ -42,20 +42,21 @@ internal sealed class ScannedLog
     /// <summary>The epoch of the last record, or of its segment's header.</summary>
     internal uint Epoch { get; set; }
 
-    /// <summary>Any evidence that the first spare file was once part of the log.</summary>
+    /// <summary>The result of searching the first spare file for records, which would show that the file is part of the log.</summary>
     internal (long Sequence, TailScanResult Evidence) Spare { get; set; }
 
-    /// <summary>The durable end and the node's term that the scan used.</summary>
+    /// <summary>The inputs of the scan: how far the log was known to be durable, and the node's term.</summary>
     internal required (DurableLogEnd Durable, long MaxTerm) ReadBy { get; set; }
 }
 
 /// <summary>The result of an earlier scan of the same log. Reusing the result lets the next scan read only the new records.</summary>
-/// <param name="Log">The earlier scan's result. The next scan modifies the result in place, so discard the result if that scan fails.</param>
-/// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. A file that was
-/// shorter than n bytes counts as changed if it has grown.</param>
+/// <param name="Log">The earlier scan's result. A new scan modifies the earlier result in place, so the earlier result must be discarded if the new scan
+/// fails.</param>
+/// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. Appending to a file
+/// counts as a change if the new bytes are within the first n bytes.</param>
 internal readonly record struct CachedLogScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
 
-/// <summary>Reads the segments at startup. The scanner follows the chain of records from the oldest segment. Where the chain stops,
+/// <summary>Reads the segments at startup. The scanner follows the chain of records from the oldest segment. At the first position without a valid record,
 /// <see cref="WalRecoveryTable"/> decides whether the log is intact. Nothing on the disk is changed.</summary>
 internal sealed class LogScanner
 {
@@ -84,11 +85,12 @@ internal sealed class LogScanner
     }
 
     /// <summary>Reads all segments.</summary>
-    /// <param name="wantedAfter">Batches after this index are kept; earlier ones are only checked.</param>
+    /// <param name="wantedAfter">Only batches after this index are kept; earlier batches are validated and then discarded.</param>
     /// <param name="maxTerm">The node's term.</param>
     /// <param name="markStepBytes">For <see cref="LogMetadata"/>.</param>
     /// <param name="earlier">An earlier scan with the same arguments, to continue from if possible.</param>
-    /// <param name="replayBuffer">Delivers committed entries during the scan. If null, all batches after <paramref name="wantedAfter"/> stay in memory.</param>
+    /// <param name="replayBuffer">Delivers committed entries during the scan. Without a replay buffer, all batches after <paramref name="wantedAfter"/> stay in
+    /// memory.</param>
     /// <exception cref="DataDirectoryException">Durable data is damaged or missing.</exception>
     internal static ScannedLog Scan(
         IFileSystem files, string directory, ClusterId cluster, DurableLogEnd durable, long wantedAfter, long maxTerm, long markStepBytes,
@@ -133,7 +135,8 @@ internal sealed class LogScanner
         return log;
     }
 
-    /// <summary>Finds the segments in use: the consecutive files around the durable end that have a valid header.</summary>
+    /// <summary>Finds the segments in use: the consecutively numbered files with valid headers, including the file in which the durable part of the log
+    /// ends.</summary>
     private List<(long Sequence, SegmentHeader Header, uint Crc)> FindSegmentsInUse()
     {
         List<(long Sequence, SegmentHeader Header, uint Crc)> run = [];
@@ -231,7 +234,8 @@ internal sealed class LogScanner
 
         for (int i = 0; i < segments.Count; i++)
         {
-            // A segment with a successor was read completely. In the last segment, the bytes after the end of the log are read again.
+            // The earlier scan read every segment but the last completely. The last segment must be unchanged only up to where the earlier scan ended, because
+            // the next scan continues from there.
             long readBytes = i + 1 < segments.Count ? long.MaxValue : earlier.Log.End.OffsetBytes;
             if (segments[i].Sequence != started[i].Sequence || !earlier.IsUnchanged(WalDirectory.SegmentPath(_directory, segments[i].Sequence), readBytes))
             {
@@ -251,7 +255,7 @@ internal sealed class LogScanner
         log.Spares.Clear();
         log.Leftovers.Clear();
 
-        // The earlier scan has already verified the durable end, unless the end has moved since.
+        // If the durable end has not moved since the earlier scan, it does not need to be verified again.
         _passedDurableEnd |= log.ReadBy.Durable == _durable;
         log.ReadBy = log.ReadBy with { Durable = _durable };
         PassDurableEnd(log);
@@ -355,7 +359,7 @@ internal sealed class LogScanner
         }
     }
 
-    /// <summary>Checks whether the first spare file was ever in use. A spare that was in use is really a segment with a corrupt header.</summary>
+    /// <summary>Checks whether the first spare file was ever in use. A segment with a corrupt header looks like a spare file.</summary>
     private void CheckSpares(ScannedLog log, CachedLogScan? earlier)
     {
         if (log.Spares.Count == 0)

@@ -4,7 +4,7 @@ namespace RaftStore.Storage.Wal;
 
 /// <summary>Rewrites and syncs the log's last segment if that segment has bytes beyond the recorded durable end.</summary>
 /// <remarks>Syncing the segment without rewriting it is not enough. After a failed sync, Linux keeps the unwritten pages in its cache but marks them clean. The
-/// next sync skips those pages and succeeds, so a power failure would lose the data. Only pages that are written again reach the disk.</remarks>
+/// next sync skips the unwritten pages and reports success, so a power failure would lose the data. Only pages that are written again reach the disk.</remarks>
 internal static class LogTailRewriter
 {
     /// <summary>How much is read and written at a time.</summary>

@@ -4,7 +4,7 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>The log writer's report to the event loop.</summary>
-/// <param name="Token">The newest durable request; all earlier ones are durable too.</param>
+/// <param name="Token">Identifies the newest persist request that is durable; all earlier requests are durable too.</param>
 /// <param name="ReservedBytes">Bytes that can be written without asking the file system for more space.</param>
 /// <param name="IsPreallocating">True while a spare segment is being created, so more space will soon be available.</param>
 /// <param name="LogBytes">Bytes of records that no snapshot covers; 0 while a purge is pending.</param>
@@ -16,7 +16,7 @@ public readonly record struct LogCompletion(PersistToken Token, long ReservedByt
 public sealed class LogWriter
 {
     /// <summary>Maximum queued bytes. A leader refuses writes once 128 MiB are waiting to be written, and a follower's unacknowledged entries are bounded by
-    /// the leader's in-flight window. Only a bug can bring the queue near this maximum.</summary>
+    /// the leader's in-flight window. The queue can approach its size limit only if there is a bug.</summary>
     private const long MaxQueuedBytes = 1L << 30;
 
     /// <summary>The delay before retrying to create a spare segment on a full disk, in microseconds. Each attempt briefly uses up the remaining free space, so
@@ -151,8 +151,8 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>Asks for a purge of the entries up to <paramref name="index"/>, which a snapshot covers. The purge happens after everything already
-    /// queued is written, since the queue may hold some of those entries, or replacements for them.</summary>
+    /// <summary>Asks for a purge of the entries up to <paramref name="index"/>, which a snapshot covers. The purge waits until all queued requests are written,
+    /// because they may append or replace entries that are to be purged.</summary>
     /// <param name="index">The snapshot's last entry.</param>
     /// <param name="neededAfter">Entries after this index are kept for lagging followers, up to a size limit; see <see cref="WriteAheadLog.Purge"/>.</param>
     public void RequestPurge(long index, long neededAfter = long.MaxValue)
@@ -194,8 +194,8 @@ public sealed class LogWriter
     }
 
     /// <summary>Writes and syncs the oldest queued requests, up to a size limit. If the queue is empty, runs the next housekeeping step.</summary>
-    /// <returns>Null if there was nothing to write or report. If housekeeping changed the available space, returns a completion with the previous token, to
-    /// notify a caller that is waiting for space.</returns>
+    /// <returns>Null if there was nothing to write or report. If housekeeping changed the available disk space, the result repeats the previous token, so that
+    /// a caller that is waiting for space is notified.</returns>
     /// <exception cref="StorageIoException">A write or a sync failed: the node must stop (exit code 4).</exception>
     public LogCompletion? RunOnce()
     {
@@ -229,7 +229,7 @@ public sealed class LogWriter
             _log.ReleaseSpace();
         }
 
-        // Prepare the spare segment before the write, so that this work never delays the report of a finished sync.
+        // Prepare the spare segment before writing to the log. Preparing the segment afterwards would delay the report that the entries are durable.
         if (_taken.Count == 0 ? _log.WantsSpare : _log.IsSpareLate)
         {
             PrepareSpare();
@@ -326,7 +326,7 @@ public sealed class LogWriter
         long logBytes = purgeIndex > _log.CoveredIndex ? 0 : _log.LengthBytes;
         bool wantsSpare = _log.WantsSpare;
 
-        // Treat the disk as full until a whole spare segment is ready, because there may be room for only part of the segment.
+        // Once the disk has filled up, treat it as full until a whole spare segment has been written, because the freed space may be too small for a segment.
         _isDiskFull &= wantsSpare;
         bool isPreallocating = wantsSpare && !_isDiskFull;
         bool changed = reservedBytes != _reservedBytes || logBytes != _logBytes || isPreallocating != _isPreallocating;

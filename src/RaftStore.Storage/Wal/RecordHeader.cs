@@ -3,7 +3,7 @@ namespace RaftStore.Storage.Wal;
 /// <summary>The kind of a log record.</summary>
 internal enum RecordKind : byte
 {
-    /// <summary>The body is a sealed batch, stored unchanged.</summary>
+    /// <summary>The record's body is an encoded batch of entries, stored byte for byte.</summary>
     Batch = 1,
 
     /// <summary>Truncates entries that conflict with the leader's. The record's body is the id of the last entry that is kept.</summary>

@@ -17,11 +17,11 @@ internal static class RecordReader
 {
     /// <summary>Reads the record at a position.</summary>
     /// <param name="reader">The segment.</param>
-    /// <param name="position">The position that the chain of records has reached.</param>
+    /// <param name="position">The position at which the next record is expected.</param>
     /// <param name="chain">The checksum that the record must be chained to.</param>
     /// <param name="minEpoch">The epoch of the previous record.</param>
     /// <param name="maxEpoch">The epoch of the last process that wrote to the log.</param>
-    /// <param name="wantedAfter">Batches that end at or before this index are checked like all others, but not kept.</param>
+    /// <param name="wantedAfter">Batches that end at or before this index are validated and then discarded.</param>
     /// <param name="record">Receives the record, if an intact record was found.</param>
     internal static RecordScanResult Read(SegmentReader reader, LogPosition position, uint chain, uint minEpoch, uint maxEpoch, long wantedAfter,
         out ScannedRecord record)

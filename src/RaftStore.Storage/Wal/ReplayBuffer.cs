@@ -1,14 +1,14 @@
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Delivers committed entries incrementally while the log is read. Only entries that may still be truncated stay in memory.</summary>
-/// <remarks> Every record's header contains the commit index at the time of its persist request. The entries up to a record's commit index were written before
-/// the record, or by the same request. A committed entry is never truncated, and a snapshot replaces the log only if the snapshot has a higher index. Every
-/// entry in the log is therefore committed if its index is at most the highest commit index seen so far. If a crash interrupted a request, the log may end
-/// before the recorded commit index. The missing entries do no harm, because the leader later sends the same committed entries again. </remarks>
+/// <remarks> Every record's header contains the commit index at the time of its persist request. All entries up to the commit index in a header were written by
+/// the same persist request or an earlier one. A committed entry is never truncated, and a snapshot replaces the log only if the snapshot has a higher index.
+/// During replay, every entry up to the highest commit index seen so far is known to be committed. If a crash interrupted a request, the log may end before the
+/// recorded commit index. Committed entries that a crash kept from being written do no harm, because the leader sends them again. </remarks>
 /// <param name="snapshot">The last entry of the snapshot that the log continues from.</param>
 /// <param name="sink">Receives the entries.</param>
-/// <param name="pieceBytes">How many bytes of records to read before delivering again. Each delivery shifts the list of remaining batches, so deliveries must
-/// not be too frequent.</param>
+/// <param name="pieceBytes">How many bytes of records to read between deliveries of entries to the sink. Frequent deliveries would be slow, because each one
+/// removes batches from the front of a list.</param>
 internal sealed class ReplayBuffer(EntryId snapshot, ReplaySink sink, long pieceBytes)
 {
     private long _waitingBytes;

@@ -6,12 +6,12 @@ namespace RaftStore.Storage.Wal;
 /// already has its final name, so switching to it needs no directory sync.</summary>
 internal sealed class SegmentPool
 {
-    /// <summary>How much of a spare segment is written and synced at a time. A commit queued behind one slice waits only 10 ms on a slow disk (100
-    /// MiB/s).</summary>
+    /// <summary>How much of a spare segment is written and synced at a time. Even on a slow disk (100 MiB/s), writing this many bytes delays a commit by only
+    /// 10 ms.</summary>
     private const int SliceBytes = 1 << 20;
 
-    /// <summary>Zeros are written in small pieces. Large writes make Linux cache the file in large folios. On ext4, large folios slow down every later write
-    /// and sync.</summary>
+    /// <summary>Zeros are written in small pieces. Large writes make Linux cache the file in multi-page units (large folios). On ext4, multi-page cache units
+    /// slow down every later write and sync.</summary>
     private const int ZeroWriteBytes = 32 << 10;
 
     private const string BuildName = "spare" + DurableFiles.TemporarySuffix;
@@ -46,7 +46,8 @@ internal sealed class SegmentPool
 
     private string BuildPath => DurableFiles.Combine(_directory, BuildName);
 
-    /// <summary>Adopts the spares found at startup. Spares of the right length get the next sequence numbers; the others are removed.</summary>
+    /// <summary>Adds the spare segment files found at startup to the pool. The files are renumbered consecutively. A file is deleted if it has the wrong length
+    /// or the pool is full.</summary>
     internal void Adopt(IReadOnlyList<long> spares)
     {
         foreach (long sequence in spares)
@@ -137,7 +138,7 @@ internal sealed class SegmentPool
         }
     }
 
-    /// <summary>Frees the unfinished spare, and all but one of the finished spares.</summary>
+    /// <summary>Deletes the partly written spare segment, and all complete spare segments except one.</summary>
     internal void Release()
     {
         Abandon();

@@ -34,8 +34,8 @@ internal sealed class SegmentReader : IDisposable
 
     internal long LengthBytes { get; }
 
-    /// <summary>Returns <paramref name="count"/> bytes, or fewer at the end of the file. The result is limited to the window's size, and is valid until the
-    /// next call.</summary>
+    /// <summary>Returns <paramref name="count"/> bytes, or fewer at the end of the file. The result is never larger than the read buffer, and is valid until
+    /// the next call.</summary>
     internal ReadOnlySpan<byte> Peek(long offsetBytes, int count)
     {
         if (offsetBytes < _windowStart || offsetBytes + count > _windowStart + _windowCount)
@@ -48,8 +48,8 @@ internal sealed class SegmentReader : IDisposable
         return _window.AsSpan(start, Math.Clamp(_windowCount - start, 0, count));
     }
 
-    /// <summary>Returns <paramref name="count"/> bytes, or fewer at the end of the file. The result may be larger than the window, and is valid until the next
-    /// call.</summary>
+    /// <summary>Returns <paramref name="count"/> bytes, or fewer at the end of the file. The result may be larger than the read buffer, and is valid until the
+    /// next call.</summary>
     internal ReadOnlySpan<byte> PeekAll(long offsetBytes, int count)
     {
         if (count <= _windowBytes)

@@ -33,7 +33,7 @@ internal sealed class SegmentWriter
     /// <summary>True if a segment is open.</summary>
     internal bool HasFile => _file is not null;
 
-    /// <summary>Switches to another segment. Everything appended to the previous segment must be durable.</summary>
+    /// <summary>Switches to another segment. The caller must sync the previous segment first.</summary>
     internal void Use(IFile file, long endBytes)
     {
         _file?.Dispose();

@@ -2,14 +2,15 @@ namespace RaftStore.Storage.Wal;
 
 /// <summary>What a scan found beyond the end of the chain of records.</summary>
 /// <param name="ProvenDurable">The highest durable end stored in any intact record of this segment.</param>
-/// <param name="TornEndBytes">The end offset of the latest epoch's last record, or the scan's start offset if the scan found no record of that epoch.</param>
+/// <param name="TornEndBytes">The offset at which the torn write ends, counting only records written since the log was last opened. If the scan finds no such
+/// record, the value is the offset at which the scan started.</param>
 internal readonly record struct TailScanResult(LogPosition ProvenDurable, long TornEndBytes)
 {
     private const int WindowBytes = 16 << 10;
 
-    /// <summary>Searches for intact records after a position. A record names its own segment and offset, so leftovers in a recycled segment are not mistaken
-    /// for current records. A record also stores how far the log was durable when the record was written. A durable position stays durable, because the log is
-    /// append-only.</summary>
+    /// <summary>Searches for intact records after a position. Each record stores its own segment number and offset, so old records in a recycled segment are
+    /// not mistaken for current records. A record also stores how far the log was durable when the record was written. A durable position stays durable,
+    /// because the log is append-only.</summary>
     /// <param name="limitBytes">Where to stop searching.</param>
     internal static TailScanResult Collect(SegmentReader reader, long fromBytes, long limitBytes, uint epoch)
     {

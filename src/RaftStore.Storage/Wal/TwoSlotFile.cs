@@ -26,7 +26,8 @@ internal sealed class TwoSlotFile : IDisposable
     /// <summary>Each slot has its own 4 KiB block. No disk sector is larger than 4 KiB, so a failed write cannot damage both slots.</summary>
     internal const int SlotStrideBytes = 4096;
 
-    /// <summary>The maximum sequence number or count. The maximum cannot be reached within a century, and is far from overflowing.</summary>
+    /// <summary>The highest valid value of a stored counter, such as a sequence number, a term or an index. No counter can reach this value within a century,
+    /// and the value is far below the overflow limit.</summary>
     internal const long MaxCount = 1L << 62;
 
     private const ushort Format = 1;
@@ -137,7 +138,7 @@ internal sealed class TwoSlotFile : IDisposable
         return bytes;
     }
 
-    /// <summary>The sequence of a slot, or -1 if it is damaged.</summary>
+    /// <summary>The sequence number of a slot; -1 if the slot is damaged.</summary>
     private long SequenceOf(ReadOnlySpan<byte> slot, long offsetBytes)
     {
         if (BinaryPrimitives.ReadUInt32LittleEndian(slot) != Crc32C.Compute(slot[4..]) || BinaryPrimitives.ReadUInt32LittleEndian(slot[4..]) != _magic)

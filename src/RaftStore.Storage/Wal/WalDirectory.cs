@@ -39,8 +39,8 @@ internal static class WalDirectory
     internal static bool IsInitialized(IFileSystem files, string directory)
         => files.FileExists(DurableFiles.Combine(directory, HardStateFile.Name)) && files.FileExists(DurableFiles.Combine(directory, DurableLogEndFile.Name));
 
-    /// <summary>Starts an empty log in an existing directory: term 0, no vote, no entry. The caller must be sure that no vote or entry from this directory
-    /// was ever acknowledged.</summary>
+    /// <summary>Starts an empty log in an existing directory: term 0, no vote, no entry. Call this method only if the node has never voted or acknowledged an
+    /// entry while using this directory.</summary>
     /// <exception cref="DataDirectoryException">The directory holds segments.</exception>
     internal static void Begin(IFileSystem files, string directory, ClusterId cluster)
     {

@@ -10,11 +10,11 @@ public sealed class WalOptions
     /// <summary>Maximum number of purged segments kept for reuse, besides the one spare that is always ready.</summary>
     public int MaxRecycledSegments { get; init; } = 2;
 
-    /// <summary>Maximum bytes of entries kept for lagging followers after a snapshot. These entries use at most a quarter of the available disk space. A
-    /// follower that is further behind gets the snapshot. If the disk fills up, these entries are released.</summary>
+    /// <summary>Maximum bytes of entries kept for lagging followers after a snapshot. The retained entries use at most a quarter of the available disk space. A
+    /// follower that is further behind gets the snapshot. If the disk fills up, the entries kept for followers are purged.</summary>
     public long MaxRetainedBytes { get; init; } = 1L << 30;
 
-    /// <summary>How many bytes to retain: at most a quarter of the available space (free space plus the log's size). Three quarters of the space are left for
-    /// new entries and the next snapshot.</summary>
+    /// <summary>How many bytes of entries to keep for lagging followers: at most a quarter of the available space (free space plus the log's size). The rest of
+    /// the disk space is left for new entries and the next snapshot.</summary>
     internal long RetainedBytes(long availableBytes) => Math.Min(MaxRetainedBytes, availableBytes / 4);
 }

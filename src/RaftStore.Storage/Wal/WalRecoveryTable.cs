@@ -9,10 +9,10 @@ internal enum RecordScanResult
     /// <summary>Zeros, or the end of the file.</summary>
     Nothing,
 
-    /// <summary>Leftover bytes from before the segment was recycled, or from an unfinished write in an earlier epoch.</summary>
+    /// <summary>Old bytes, left either by the file's previous use or by a write that was interrupted before the log was last opened.</summary>
     Stale,
 
-    /// <summary>A header with the expected position and the latest epoch, but a wrong checksum.</summary>
+    /// <summary>A header that has a wrong checksum, although its position and epoch are those of a current record.</summary>
     DamagedHeader,
 
     /// <summary>The header is intact and chained, but the body has a wrong checksum or extends past the end of the file.</summary>
@@ -43,16 +43,16 @@ internal enum RecoveryVerdict
 
 /// <summary>A row of the decision table.</summary>
 /// <param name="Found">What was found.</param>
-/// <param name="BelowDurableEnd">The verdict if this position is known to have been durable.</param>
-/// <param name="FromDurableEndOn">The verdict otherwise.</param>
-/// <param name="What">A description of the finding, for error messages.</param>
+/// <param name="BelowDurableEnd">The verdict if the record lies in the part of the log that is known to be durable.</param>
+/// <param name="FromDurableEndOn">The verdict if the record is not known to be durable.</param>
+/// <param name="What">A description of what the scan found, for error messages.</param>
 internal sealed record WalRecoveryTableRow(RecordScanResult Found, RecoveryVerdict BelowDurableEnd, RecoveryVerdict FromDurableEndOn, string What);
 
 /// <summary>Decides whether startup has found the end of the log, a torn tail or corruption. <c>FORMAT.md</c> has the same table, with the reason for
 /// each row.</summary>
 internal static class WalRecoveryTable
 {
-    /// <summary>One rule per finding, in the order of the findings.</summary>
+    /// <summary>One row for each <see cref="RecordScanResult"/> value, in the order of the enum.</summary>
     internal static readonly WalRecoveryTableRow[] Rules =
     [
         new(RecordScanResult.Record, RecoveryVerdict.Accept, RecoveryVerdict.Accept, "a record"),
@@ -66,7 +66,7 @@ internal static class WalRecoveryTable
 
     internal static WalRecoveryTableRow RuleFor(RecordScanResult found) => Rules[(int)found];
 
-    /// <summary>Decides what startup does about the result of scanning a record.</summary>
+    /// <summary>Chooses the recovery action for what was found at a record's position.</summary>
     internal static RecoveryVerdict Decide(RecordScanResult found, bool isBelowDurableEnd)
         => isBelowDurableEnd ? RuleFor(found).BelowDurableEnd : RuleFor(found).FromDurableEndOn;
 }

@@ -80,8 +80,8 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    /// <summary>Reads what <see cref="Open"/> would recover, and changes nothing on the disk. The result may not be durable, so a node must not vote or
-    /// acknowledge entries based on it.</summary>
+    /// <summary>Reads what <see cref="Open"/> would recover, and changes nothing on the disk. The data that is read may not be durable, so a node must not rely
+    /// on it to vote or to acknowledge entries.</summary>
     /// <exception cref="DataDirectoryException">No log exists, or <see cref="Open"/> would reject it.</exception>
     public static RecoveredLog Read(IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, ReplaySink? sink = null)
     {
@@ -107,7 +107,7 @@ public sealed class WriteAheadLog : IDisposable
     /// to its batch. The rest of a segment is wasted if the next record does not fit.</summary>
     public long ReservedBytes => _pool.SpareBytes + Math.Max(0, _segments.Count > 0 ? _segments[^1].FileBytes - _writer.EndBytes : 0);
 
-    /// <summary>Bytes of records that no snapshot covers. The uncovered size determines when the next snapshot is taken.</summary>
+    /// <summary>Bytes of records that no snapshot covers. The next snapshot is scheduled based on how much the log has grown since the last one.</summary>
     public long LengthBytes => _extent.LengthBytes;
 
     /// <summary>The index of the last entry that is known to be in a snapshot.</summary>
@@ -116,12 +116,12 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>True if no spare segment is ready: call <see cref="PrepareSpare"/> when there is nothing else to do.</summary>
     public bool WantsSpare => _pool.NeedsSpare && _failure is null;
 
-    /// <summary>True if the spare segment is behind schedule and must be written even though the log is busy. The spare should be written while the current
-    /// segment fills from one quarter to three quarters.</summary>
+    /// <summary>True if the spare segment is behind schedule and must be written even though the log is busy. Writing the spare segment should start when the
+    /// current segment is a quarter full, and finish when it is three quarters full.</summary>
     internal bool IsSpareLate => WantsSpare && _pool.BuiltBytes < 2 * (_writer.EndBytes - (_options.SegmentBytes / 4));
 
-    /// <summary>Adds a request to the next <see cref="Sync"/>. The request's hard state is durable when this returns, so no entry can reach the disk before its
-    /// term does.</summary>
+    /// <summary>Adds a request to the next <see cref="Sync"/>. The request's term and vote are synced before this method returns, so an entry never reaches the
+    /// disk before its term.</summary>
     /// <exception cref="StorageIoException">As for <see cref="Sync"/>.</exception>
     public void Append(PersistRequest request)
     {
@@ -181,9 +181,9 @@ public sealed class WriteAheadLog : IDisposable
     /// <exception cref="StorageIoException">The disk failed: the node must stop.</exception>
     internal void Write(Checkpoint checkpoint) => _checkpoint!.Write(checkpoint);
 
-    /// <summary>Call this when a durable snapshot covers the entries up to <paramref name="index"/>. Segments that hold only covered entries are recycled.
-    /// Entries after <paramref name="neededAfter"/> are kept for followers, up to <see cref="WalOptions.MaxRetainedBytes"/>. Everything appended must have been
-    /// synced.</summary>
+    /// <summary>Call this when a durable snapshot covers the entries up to <paramref name="index"/>. A segment is recycled if the snapshot covers all of its
+    /// entries. Entries after <paramref name="neededAfter"/> are kept for followers, up to <see cref="WalOptions.MaxRetainedBytes"/>. The caller must sync all
+    /// appended entries first.</summary>
     public void Purge(long index, long neededAfter = long.MaxValue)
     {
         CheckUsable();
@@ -206,7 +206,8 @@ public sealed class WriteAheadLog : IDisposable
 
         try
         {
-            // Sync the durable end first. Without this sync, a power failure could restore an older durable end that points to a recycled segment.
+            // First sync the file that records how far the log is durable. After a power failure, an unsynced file could point into a segment that has been
+            // recycled.
             _durable.DataSync();
             for (int done = 0; done < count; done++)
             {
@@ -224,7 +225,7 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>Writes the next slice of a spare segment, at most 1 MiB.</summary>
-    /// <param name="minFreeBytes">How many bytes the finished spare must leave free on the disk.</param>
+    /// <param name="minFreeBytes">How many bytes must remain free on the disk once the spare segment is complete.</param>
     /// <returns>False if the disk is full: nothing is lost yet, and a later attempt may succeed.</returns>
     /// <exception cref="StorageIoException">The disk failed: the node must stop.</exception>
     public bool PrepareSpare(long minFreeBytes = 0)
@@ -278,8 +279,8 @@ public sealed class WriteAheadLog : IDisposable
 
     private static long LengthStepBytes(WalOptions options) => options.SegmentBytes >> 10;
 
-    /// <summary>Makes the recovered log durable, repairs damage from a crash or bit rot, and prepares the log for writing. Recovery writes nothing before this
-    /// call.</summary>
+    /// <summary>Makes the recovered log durable, repairs damage from a crash or bit rot, and prepares the log for writing. This method is the first step of
+    /// recovery that writes to the disk.</summary>
     private void Begin(ScannedLog scanned, EntryId snapshot, bool mustReset)
     {
         // The bytes just read may exist only in the page cache, even if their pages are marked clean.
@@ -295,7 +296,7 @@ public sealed class WriteAheadLog : IDisposable
         _checkpoint = CheckpointFile.Open(_files, _directory, _cluster);
         if (snapshot.Term > _hardState.Value.Term)
         {
-            // A leader's snapshot was installed, and the process died before it saved the leader's term. The node cannot have voted in the snapshot's term,
+            // The process died after installing a leader's snapshot, but before saving the leader's term. The node cannot have voted in the snapshot's term,
             // because a vote is saved before it is sent.
             _hardState.Write(new HardState(snapshot.Term, NodeId.None));
         }

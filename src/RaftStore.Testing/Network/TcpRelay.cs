@@ -56,7 +56,7 @@ internal sealed class TcpRelay : IDisposable
     }
 
     /// <summary>Copies both ways until either side closes, and then closes both sockets.</summary>
-    /// <param name="target">The address to connect <paramref name="server"/> to; null if that socket is already connected.</param>
+    /// <param name="target">The address that the <paramref name="server"/> socket connects to; null if the socket is already connected.</param>
     private static async Task ForwardAsync(Socket client, Socket server, EndPoint? target, TrafficGate gate, CancellationToken closed)
     {
         using (client)
@@ -78,7 +78,7 @@ internal sealed class TcpRelay : IDisposable
             }
             catch (Exception exception) when (IsEnd(exception))
             {
-                // Closing both sockets tells the other side.
+                // Both sockets are about to be closed, so each peer will notice that the connection has ended.
             }
 
             await ended.CancelAsync().ConfigureAwait(false);

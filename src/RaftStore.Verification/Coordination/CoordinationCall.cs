@@ -28,7 +28,7 @@ public enum CallOutcome
     /// <summary>The request was refused because the lease, the session or the lock ownership has ended, or because the quota has no space.</summary>
     Gone,
 
-    /// <summary>The request was refused for another reason, and changed nothing.</summary>
+    /// <summary>The request changed nothing, and was refused for a reason that <see cref="Gone"/> does not cover.</summary>
     NotApplied,
 
     /// <summary>The request may take effect at any time after it was sent, or never.</summary>
@@ -39,8 +39,8 @@ public enum CallOutcome
 /// <param name="Kind">The kind of request.</param>
 /// <param name="Outcome">The outcome, as the client saw it.</param>
 /// <param name="Node">The node's name.</param>
-/// <param name="SentUs">A time before the request was sent, in microseconds on the clock that all clients share.</param>
-/// <param name="CompletedUs">A time after the response arrived or the client gave up.</param>
+/// <param name="SentUs">A timestamp taken before the request was sent, in microseconds on the clock that all clients share.</param>
+/// <param name="CompletedUs">A timestamp taken after the response arrived, or after the client gave up.</param>
 public sealed record CoordinationCall(CallKind Kind, CallOutcome Outcome, string Node, long SentUs, long CompletedUs)
 {
     /// <summary>The lease that a grant returned. Sessions and locks also have a lease.</summary>

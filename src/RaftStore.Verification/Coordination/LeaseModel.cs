@@ -31,7 +31,7 @@ public static class LeaseModel
                 return new RuleViolation(subject, "came back", $"it was gone after {end}, but {call} found it");
             }
 
-            // An empty key list proves nothing until a response has confirmed that the keys were written.
+            // Finding no keys proves that the lease has ended only if an earlier response confirmed that the keys were written.
             hadKeys |= isAlive && call.Kind is CallKind.Write or CallKind.Read;
             if (call.Outcome == CallOutcome.Gone || call.Kind == CallKind.Release || (hadKeys && !isAlive))
             {

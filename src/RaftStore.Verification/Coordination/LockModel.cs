@@ -4,8 +4,8 @@ namespace RaftStore.Verification.Coordination;
 
 /// <summary>Checks that a lock's tokens only increase, that its holders never overlap, and that no fenced write is applied after a later grant. Each
 /// acquisition of the lock is also checked as a lease.</summary>
-/// <remarks>Grants with an unknown outcome are left out. Omitting a grant is safe, because each rule applies to any two holders, not only to consecutive
-/// holders.</remarks>
+/// <remarks>Grants with an unknown outcome are left out. Omitting a grant is safe, because the rules hold for any two lock holders, even if another client held
+/// the lock in between.</remarks>
 public static class LockModel
 {
     /// <summary>The broken rules; empty if there are none.</summary>
@@ -15,7 +15,7 @@ public static class LockModel
         Lifetime[] byToken = [.. holds.OrderByDescending(TokenOf)];
         ILookup<long, long> revisions = byToken.SelectMany(AppliedWrites).ToLookup(write => write.Token, write => write.Revision);
 
-        // Among the grants with higher tokens, Next is the grant with the lowest token, and First is the grant with the earliest response.
+        // Two of the grants whose fencing tokens are higher than the current holder's: Next has the lowest token, and First got its response earliest.
         (CoordinationCall Next, CoordinationCall First)? later = null;
         foreach (Lifetime hold in byToken)
         {
@@ -42,7 +42,7 @@ public static class LockModel
             return new RuleViolation(subject, "came after a higher one", Invariant($"{first} got token {first.Revision} before {hold.Grant}"));
         }
 
-        // A token is the revision of its grant, so this rule needs no clock.
+        // A fencing token is the revision at which the lock was granted, so writes and grants can be ordered without a clock.
         if (lastWriteRevision >= next.Revision)
         {
             return new RuleViolation(subject, "wrote after a later grant",
@@ -54,7 +54,7 @@ public static class LockModel
             subject, "overlapped another holder", Invariant($"it held the lock until {heldUntilUs / 1e6:0.000} s, but {first} got token {first.Revision}"));
     }
 
-    /// <summary>The writes known to be applied: acknowledged writes, and any write that they overwrote, regardless of its response.</summary>
+    /// <summary>The writes that were certainly applied: every acknowledged write, and every write whose value an acknowledged write overwrote.</summary>
     private static IEnumerable<(long Token, long Revision)> AppliedWrites(Lifetime hold)
     {
         foreach (CoordinationCall write in hold.Calls.Where(call => call is { Kind: CallKind.Write, IsDone: true }))

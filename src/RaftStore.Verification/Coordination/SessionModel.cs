@@ -3,8 +3,8 @@ using static System.FormattableString;
 namespace RaftStore.Verification.Coordination;
 
 /// <summary>Checks that a session's write is applied exactly once, and that every retry gets the same response.</summary>
-/// <remarks>All writes of a session go to one new key, and write N + 1 is sent only after write N was acknowledged. Write N must therefore create version N of
-/// the session's key.</remarks>
+/// <remarks>All writes of a session go to one new key, and write N + 1 is sent only after write N was acknowledged. The session's Nth write must create version
+/// N of the session's key.</remarks>
 public static class SessionModel
 {
     /// <summary>How many results a session keeps. After write N, the cluster may discard the results of writes 1 to N - ResultsKept.</summary>

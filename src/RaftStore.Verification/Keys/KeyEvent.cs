@@ -50,7 +50,7 @@ internal sealed record KeyEvent
     /// <summary>The observed value.</summary>
     public string? Seen { get; init; }
 
-    /// <summary>The observed revision, or the revision in the condition; -1 for none.</summary>
+    /// <summary>The key's revision that the operation observed, or that its condition requires; -1 for none.</summary>
     public long SeenRevision { get; init; } = -1;
 
     /// <summary>The written value.</summary>
@@ -69,8 +69,8 @@ internal sealed record KeyEvent
     /// <summary>True if the operation certainly took effect; false if its outcome is unknown.</summary>
     public bool IsCertain { get; init; } = true;
 
-    /// <summary>True if the operation reads a past revision. A historical read is ordered by the revision it reads, not by its send time. The revision must
-    /// have been created before the response arrived.</summary>
+    /// <summary>True if the operation reads a past revision. A historical read is ordered by the revision it reads, not by its send time. The revision that was
+    /// read must have been created before the response arrived.</summary>
     public bool IsPast { get; init; }
 
     /// <summary>Returns a copy of the event with an unknown outcome. A write with an unknown outcome may or may not have happened.</summary>
@@ -81,7 +81,8 @@ internal sealed record KeyEvent
         To = long.MaxValue,
         Revision = -1,
         Floor = RevisionLowerBound.None,
-        // Without a response, only the request's own condition applies: a delete no longer proves that the key existed.
+        // With an unknown outcome, the event requires only what the request's condition requires. For example, a delete without a response does not prove that
+        // the key existed.
         Requirement = Source.Condition switch
         { { IsAbsent: true } => RequiredKeyState.Absent, { IsExists: true } => RequiredKeyState.Present, { IsRevision: true } => RequiredKeyState.Revision,
             _ => RequiredKeyState.Any

@@ -3,9 +3,9 @@ using static RaftStore.Verification.Operations.OperationFormatter;
 
 namespace RaftStore.Verification.Keys;
 
-/// <summary>The facts about one key that need no search: each value's writer, revision and readers.</summary>
-/// <remarks>Values are unique, so an observed value identifies its write and has only one revision. These facts alone reveal dirty reads, writes that took
-/// effect twice, and reads of a value before its write was sent.</remarks>
+/// <summary>What the responses prove directly about one key: which operation wrote each value, at which revision, and which operations read it.</summary>
+/// <remarks>Values are unique, so an observed value identifies its write and has only one revision. Three violations can be found without searching for an
+/// order: a dirty read, a write that took effect twice, and a read of a value before its write was sent.</remarks>
 internal sealed class KeyObservations
 {
     private readonly Dictionary<string, KeyEvent> _writers = new(StringComparer.Ordinal);
@@ -28,7 +28,8 @@ internal sealed class KeyObservations
     /// <summary>Describes how a range read or a historical read contradicts the writes with known revisions; null if there is no contradiction.</summary>
     public string? Disagreement { get; set; }
 
-    /// <summary>True if every relevant write has a known revision. The state of a settled key is known at every revision, without a search.</summary>
+    /// <summary>True if every relevant write has a known revision. If all write revisions are known, the key's state at any revision can be looked up without a
+    /// search.</summary>
     public bool IsSettled => Events.TrueForAll(HasKnownPlace)
         && !(Events.Exists(entry => !entry.IsCertain && !HasSeen(entry.Written!)) && Events.Exists(MayNeedUnseenWrite));
 
@@ -121,7 +122,7 @@ internal sealed class KeyObservations
     /// <summary>The value written to this key at the given revision; null if unknown.</summary>
     public string? ValueOf(long revision) => _values.GetValueOrDefault(revision);
 
-    /// <summary>The write that produced the value. The value must have been seen or acknowledged.</summary>
+    /// <summary>The write that produced the value. Pass only a value that a client saw, or whose write was acknowledged.</summary>
     public KeyEvent WriterOf(string value) => _writers[value];
 
     /// <summary>The revision of a write that took effect; -1 if unknown.</summary>
@@ -129,7 +130,7 @@ internal sealed class KeyObservations
         write.Revision >= 0 ? write.Revision : write.Written is not null && _revisions.TryGetValue(write.Written, out (long Revision, Operation By) told)
             ? told.Revision : -1;
 
-    /// <summary>The response that revealed the revision of a write.</summary>
+    /// <summary>The operation whose response showed at which revision the write took effect.</summary>
     public Operation WitnessOf(KnownWrite write) => write.Value is not null && _revisions.TryGetValue(write.Value, out (long Revision, Operation By) told)
         ? told.By : write.Event.Source;
 

@@ -22,7 +22,7 @@ public enum OperationKind
 /// <summary>What the client knows about the outcome.</summary>
 public enum OperationOutcome
 {
-    /// <summary>The operation got a response. A write whose condition failed also has this outcome, since the response shows the key's state.</summary>
+    /// <summary>The operation got a response. A write whose condition failed also counts as <c>Ok</c>, since the response shows the key's state.</summary>
     Ok,
 
     /// <summary>The operation certainly changed nothing, and its response proves nothing.</summary>
@@ -77,10 +77,11 @@ public sealed record Operation
     /// <summary>The revision that a write created; for other operations, the store's revision in the response. -1 if unknown.</summary>
     public long Revision { get; init; } = -1;
 
-    /// <summary>For a get, or a write whose condition failed: the revision that last wrote the key; 0 if the key did not exist, -1 if unknown.</summary>
+    /// <summary>The revision that last wrote the key, as returned by a get or by a write whose condition failed. The value is 0 if the key did not exist, and
+    /// -1 if the revision is unknown.</summary>
     public long ModRevision { get; init; } = -1;
 
-    /// <summary>For a historical read: the requested revision; -1 for a read of the latest revision.</summary>
+    /// <summary>The revision that a historical read asked for; -1 for a read of the latest revision.</summary>
     public long AtRevision { get; init; } = -1;
 
     /// <summary>For a range read: the keys it returned, in any order.</summary>

@@ -61,7 +61,7 @@ internal static class OperationFormatter
     }
 
     /// <summary>Describes the operation's result.</summary>
-    /// <param name="key">The key to describe, see <see cref="Describe"/>.</param>
+    /// <param name="key">For a range operation, the key whose result to describe, as in <see cref="Describe"/>.</param>
     public static string Result(Operation operation, string? key = null)
     {
         if (operation.Outcome != OperationOutcome.Ok)

@@ -4,10 +4,10 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Pages;
 
-/// <summary>Draws the operations of a violation, with one lane per client. Other operations on the key at that time are drawn for context.</summary>
+/// <summary>Draws the operations of a violation, with one lane per client. Concurrent operations on the same key are drawn too, for context.</summary>
 internal sealed class HistoryDiagram
 {
-    /// <summary>Maximum number of other operations: enough to show what was happening, few enough to stay readable.</summary>
+    /// <summary>Maximum number of operations that are drawn only for context: enough to show what was happening, few enough to stay readable.</summary>
     private const int MaxOthers = 160;
 
     /// <summary>Maximum number of a violation's operations in the drawing.</summary>

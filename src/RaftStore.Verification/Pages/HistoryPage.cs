@@ -10,8 +10,8 @@ public static class HistoryPage
     /// <summary>Maximum number of operations of a violation that are described individually.</summary>
     private const int MaxDescribed = Search.SearchDeadEnd.MaxOrder;
 
-    /// <summary>Returns a section for each violation: the drawing, the operations in sentences, and why no order explains them. Use the result in a page with
-    /// <see cref="PageStyle"/>.</summary>
+    /// <summary>Returns a section for each violation: the drawing, the operations in sentences, and why no order explains them. The returned HTML needs the
+    /// style sheet in <see cref="PageStyle"/>.</summary>
     /// <param name="unitsPerSecond">Units of the history's clock per second; 0 if the clock does not measure time.</param>
     public static string Sections(CheckResult result, IReadOnlyList<Operation> history, long unitsPerSecond)
     {

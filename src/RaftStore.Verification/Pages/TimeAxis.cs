@@ -1,7 +1,7 @@
 namespace RaftStore.Verification.Pages;
 
-/// <summary>A time axis that shows only the periods with activity and cuts out the rest. Without the cuts, a 1 ms write and a stale read minutes later would be
-/// too small to see.</summary>
+/// <summary>A time axis that shows only the periods with activity and cuts out the rest. On a linear axis that spans minutes, a 1 ms operation would be too
+/// small to see.</summary>
 internal sealed class TimeAxis
 {
     private const double CutWidth = 46;
@@ -27,7 +27,7 @@ internal sealed class TimeAxis
         Right = x - CutWidth;
     }
 
-    /// <summary>Where the last period ends.</summary>
+    /// <summary>The x coordinate at which the last visible period ends.</summary>
     public double Right { get; }
 
     /// <summary>Every period, with its position in the drawing.</summary>
@@ -50,7 +50,8 @@ internal sealed class TimeAxis
         return Right;
     }
 
-    /// <summary>Merges two periods if the gap between them is shorter than the longest period. Adds padding around each period.</summary>
+    /// <summary>Merges time periods that are close together, meaning that their gap is shorter than the longest period. Adds padding around each
+    /// period.</summary>
     private static List<(long From, long To)> Merge(List<(long From, long To)> spans)
     {
         long longest = Math.Max(1, spans.Max(span => span.To - span.From));

@@ -61,7 +61,7 @@ internal sealed class RangeChecker
     }
 
     /// <summary>Checks each range directly against every key that has a known state at the range's revision. If a key's state is unknown, the range read is
-    /// added to that key's search as a single-key read.</summary>
+    /// treated as a read of that key, and is left to the key's linearization search.</summary>
     public void Check()
     {
         HashSet<string> settled = [.. _facts.Values.Where(facts => facts.IsSettled).Select(facts => facts.Key)];

@@ -1,7 +1,7 @@
 namespace RaftStore.Verification.Search;
 
 /// <summary>The starts and ends of all operations, ordered by time. Linearizing an operation removes its start and end from the list. Backtracking restores the
-/// removed items in reverse order (Lowe's undo list). An operation may be linearized next if it starts before the first remaining end.</summary>
+/// removed items in reverse order (Lowe's undo list). An operation may be linearized next if it starts before any remaining operation ends.</summary>
 internal sealed class CallReturnList
 {
     private readonly int[] _next;

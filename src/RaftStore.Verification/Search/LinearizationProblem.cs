@@ -4,11 +4,11 @@ namespace RaftStore.Verification.Search;
 
 /// <summary>An operation that must be linearized.</summary>
 /// <param name="Event">What the operation observed and changed.</param>
-/// <param name="From">The earliest time the operation can take effect: its own send time, or the send time of the write that it observed.</param>
+/// <param name="From">The earliest time the operation can take effect: when it was sent or, if later, when the write that it observed was sent.</param>
 /// <param name="To">The latest time the operation can take effect: its response, or the first response that shows its effect.</param>
 /// <param name="Requirement">What the operation requires of the key's state before it takes effect.</param>
-/// <param name="RequiredValue">For <see cref="RequiredKeyState.Value"/> and <see cref="RequiredKeyState.NotRevision"/>: the number of the value, from
-/// 1.</param>
+/// <param name="RequiredValue">Identifies the value that a <see cref="RequiredKeyState.Value"/> or <see cref="RequiredKeyState.NotRevision"/> requirement
+/// refers to. Values are numbered from 1.</param>
 /// <param name="Writes">The number that identifies the written value; 0 for a deletion and for an operation without effect.</param>
 /// <param name="Revision">The revision that the operation created if it is a write, otherwise the revision in its response; -1 if unknown.</param>
 internal readonly record struct RequiredOperation(
@@ -28,19 +28,18 @@ internal enum OptionalWriteKind
 
 /// <summary>The search problem for one key: the operations for which the search must find an order. Immutable once built.</summary>
 /// <remarks>
-/// <para><b>Which writes the search can safely omit.</b> A write with an unknown outcome has certainly happened if a client saw its value. An observed write is
-/// treated as an ordinary operation that ends when its value was first seen. A write with an unknown outcome is called optional if no client saw its value. If
-/// an unconditional write directly follows an optional write in a valid order, the order stays valid without the optional write. An optional write is therefore
-/// needed only if the very next operation depends on its effect. Nobody saw an optional put's value, so the next operation can learn only that the key exists
-/// or has changed. An operation can depend on an optional put only if it requires <see cref="RequiredKeyState.Present"/>,
-/// <see cref="RequiredKeyState.NotRevision"/>, or a revision that no known write has. An optional put is kept only if an operation that could depend on it ends
-/// after the put was sent. An optional deletion is needed only before an operation that found the key absent or changed, or before an optional put-if-absent
-/// that is itself needed.</para>
-/// <para><b>Optional writes of one kind are interchangeable</b>: every deletion removes the key, and every unseen put writes an unseen value. Optional writes
-/// of one kind differ only in their send times. A valid order stays valid if the optional writes of each kind are used in the order they were sent. Each kind
-/// of optional write therefore forms a queue, and a search position stores only how many writes it has taken from each queue. A write conditional on a revision
-/// can take effect only while the key is at that revision. A key never returns to an earlier revision, so a write conditional on a revision cannot be used
-/// twice and needs no counter.</para>
+/// <para><b>Which writes the search can safely omit.</b> A write with an unknown outcome has certainly happened if a client saw its value. Once a client has
+/// seen a write's value, the write is treated as if it had completed at that moment. A write with an unknown outcome is called optional if no client saw its
+/// value. An optional write can be dropped from a valid order if an unconditional write overwrites it immediately. The search needs an optional write only if
+/// the very next operation depends on its effect. No client saw the value of an optional put, so a response can show only that the key exists or has changed.
+/// Only three requirements can make an operation depend on an optional put: <see cref="RequiredKeyState.Present"/>, <see cref="RequiredKeyState.NotRevision"/>,
+/// and a revision that no known write created. The search omits an optional put if every operation that could depend on it ended before the put was sent. An
+/// optional deletion can explain only an operation that found the key absent or changed, or the success of an optional put-if-absent.</para>
+/// <para><b>Optional writes of one kind are interchangeable</b>: every deletion removes the key, and every optional put writes a value that no client saw.
+/// Optional writes of one kind differ only in their send times. The search misses no valid order by using the optional writes of each kind in the order they
+/// were sent. The search keeps one queue for each kind of optional write, and remembers only how many writes it has taken from each queue. A write conditional
+/// on a revision can take effect only while the key is at that revision. A key never returns to an earlier revision, so the search cannot apply a
+/// revision-conditional write twice, and does not count these writes.</para>
 /// </remarks>
 internal sealed class LinearizationProblem
 {
@@ -70,8 +69,8 @@ internal sealed class LinearizationProblem
     /// <summary>The usable writes of each <see cref="OptionalWriteKind"/>, ordered by the time they were sent.</summary>
     public KeyEvent[][] Optional { get; }
 
-    /// <summary>The optional writes that are conditional on a revision. The dictionary's key identifies the value that was written at the required
-    /// revision.</summary>
+    /// <summary>The optional writes that are conditional on a revision. Each write is indexed by the number of the value that its condition expects the key to
+    /// hold.</summary>
     public Dictionary<int, KeyEvent[]> Conditional { get; }
 
     /// <summary>Whether there is any optional write.</summary>
@@ -89,7 +88,7 @@ internal sealed class LinearizationProblem
     /// <summary>The number of written values; they are numbered from 1.</summary>
     public int Values => _revisionOfValue.Length - 1;
 
-    /// <summary>The revision that wrote a value; -1 if the revision is unknown or the write is optional.</summary>
+    /// <summary>The revision that wrote a value; -1 if the revision is unknown or no client saw the value.</summary>
     public long RevisionOf(int value) => value > 0 ? _revisionOfValue[value] : -1;
 
     public static LinearizationProblem Of(KeyObservations facts, IReadOnlyCollection<KeyEvent> events)
@@ -152,7 +151,8 @@ internal sealed class LinearizationProblem
         return new RequiredOperation(entry, from, entry.To, need, number, entry.Written is null ? 0 : numbers[entry.Written], revision);
     }
 
-    /// <summary>Moves the end times of writes earlier where possible. A write must take effect before the first response that shows its value.</summary>
+    /// <summary>Narrows the time interval in which each write can take effect. A write must take effect before the first response that shows its
+    /// value.</summary>
     private static void TightenEnds(RequiredOperation[] placed, KeyObservations facts, Dictionary<string, int> numbers)
     {
         long[] ends = new long[numbers.Count + 1];
@@ -195,8 +195,8 @@ internal sealed class LinearizationProblem
             .OrderBy(entry => entry.From)];
         optional =
         [
-            // A deletion may expect a revision that no known write created, and still have matched an unobserved put. Ignore the deletion's condition in that
-            // case, which can only make the check more lenient.
+            // A deletion's condition may name an unknown revision, created by a put whose value no client saw. Treat a deletion that expects an unknown
+            // revision as unconditional, which can only make the check more lenient.
             [.. needed.Where(entry => entry is { Effect: KeyWriteEffect.Delete }
                 && (entry.Requirement != RequiredKeyState.Revision || facts.ValueOf(entry.SeenRevision) is null))],
             [.. needed.Where(entry => entry is { Effect: KeyWriteEffect.Write, Requirement: RequiredKeyState.Any })],

@@ -11,14 +11,14 @@ internal enum SearchOutcome
 
 /// <summary>Searches for an order of one key's operations that respects time and revisions and explains every response. The search uses Wing and Gong's
 /// algorithm with Lowe's undo list, and remembers the positions it has visited. An instance runs once.</summary>
-/// <remarks> Four pruning rules keep the search short. A read that matches the state is linearized at once and never reconsidered. A matching read changes
-/// nothing, so it can always come first. No value is written twice, so the search never overwrites a value that a remaining read still has to see. Writes with
-/// known revisions have a fixed order, and a response's revision fixes the operation's position among these writes. An optional write is tried only if the next
-/// operation does not match the current state (see <see cref="LinearizationProblem"/>). </remarks>
+/// <remarks> Four pruning rules keep the search short. A read that matches the state is linearized at once and never reconsidered. A read does not change the
+/// key, so linearizing it as early as possible is safe. No value is written twice, so the search never overwrites a value that a remaining read still has to
+/// see. Writes with known revisions are ordered by revision, and the revision in a response determines between which of these writes the operation belongs. An
+/// optional write is tried only if the next operation does not match the current state (see <see cref="LinearizationProblem"/>). </remarks>
 internal sealed class LinearizationSearch
 {
-    /// <summary>The sequences of optional writes to try before an operation that does not match the state. No sequence needs more than two writes, because one
-    /// deletion and one put can reach any state. <c>ConditionalPut</c> and <c>ConditionalDelete</c> are writes that expect the key's current
+    /// <summary>The sequences of optional writes to try before an operation that does not match the state. Two writes in a row are enough, because one deletion
+    /// and one put can bring the key into any state. <c>ConditionalPut</c> and <c>ConditionalDelete</c> are writes that expect the key's current
     /// revision.</summary>
     private static readonly OptionalWriteChoice[][] Chains =
     [
@@ -46,7 +46,7 @@ internal sealed class LinearizationSearch
     private int _knownNext;
     private int _last = -1;
 
-    /// <summary>The remaining operation that ends first; -1 if not computed yet. This field is a cache, valid while the search chooses the next
+    /// <summary>The remaining operation that ends first; -1 if not computed yet. The cached value is valid only until the search has chosen the next
     /// operation.</summary>
     private int _firstEnd = -1;
 
@@ -80,7 +80,7 @@ internal sealed class LinearizationSearch
 
     public long Steps { get; private set; }
 
-    /// <summary>The longest order found: the linearized operations, and the candidates that did not fit next.</summary>
+    /// <summary>The furthest that the search got: the operations it linearized, and the operations it then tried without success.</summary>
     public SearchDeadEnd Furthest { get; private set; } = new(0, [], default, [], []);
 
     public SearchOutcome Run()
@@ -140,11 +140,11 @@ internal sealed class LinearizationSearch
         return false;
     }
 
-    /// <summary>True if a read can be linearized here without trying alternatives. A read that leaves the search state unchanged needs no alternatives. A read
-    /// that raises the minimum revision of later writes may also have to be tried after some of those writes. However, a read cannot match after a write with a
-    /// known revision, and a read that saw a value cannot match after any write. The search therefore needs alternatives for a read in only two cases. A put
-    /// with an unknown revision calls for alternatives, because the key may be deleted and recreated, or created and deleted. A
-    /// <see cref="RequiredKeyState.NotRevision"/> read also needs alternatives, because it may match after any write with an unknown revision.</summary>
+    /// <summary>True if a read can be linearized now, without also trying it at a later position. A read that leaves the search state unchanged can always be
+    /// linearized at once. Linearizing a read can raise the minimum revision of the remaining writes, so the search may also have to try the read after those
+    /// writes. Moving a read past a write is impossible if the write has a known revision, or if the read saw a value. Only two cases require trying a read at
+    /// a later position. If a put has an unknown revision, a read may match again later, because the key may be deleted and recreated, or created and deleted.
+    /// A <see cref="RequiredKeyState.NotRevision"/> read may match again after any write with an unknown revision.</summary>
     private bool MayBeForced(in RequiredOperation placed, in SearchState after) =>
         after == _state || placed.Revision < 0 || placed.Requirement is RequiredKeyState.Value
             || (placed.Requirement is RequiredKeyState.Absent or RequiredKeyState.Present && !_problem.HasPutOfUnknownRevision);
@@ -188,7 +188,7 @@ internal sealed class LinearizationSearch
             RequiredKeyState.Present => state.Value != SearchState.Absent,
             RequiredKeyState.Value => state.Value == placed.RequiredValue,
             RequiredKeyState.NotRevision => state.Value != placed.RequiredValue,
-            // No known write created the revision that the operation requires. The operation can therefore match only a value whose revision is unknown.
+            // No known write created the revision that the operation requires. Only a value whose revision is unknown can satisfy the requirement.
             RequiredKeyState.Revision => state.Value != SearchState.Absent && _problem.RevisionOf(state.Value) < 0
                 && (state.IsBound ? placed.Event.SeenRevision == state.MinRevision : placed.Event.SeenRevision >= state.MinRevision),
             _ => throw new ArgumentOutOfRangeException(nameof(operation), placed.Requirement, null),
@@ -346,7 +346,7 @@ internal sealed class LinearizationSearch
 
     private void NoteDeadEnd()
     {
-        // Record dead ends only for short histories. For a long history, recording dead ends would cost more than the search.
+        // Record dead ends only for short histories. For a long history, recording where the search got stuck would take longer than the search itself.
         if (_operations.Length > SearchDeadEnd.MaxOperations || (_frames.Count <= Furthest.Depth && Furthest.Next.Count > 0))
         {
             return;
@@ -373,16 +373,16 @@ internal sealed class LinearizationSearch
     private readonly record struct SearchFrame(int Operation, int Chain, SearchState State, OptionalWriteCounts Use, int KnownNext, int Last, bool IsForced);
 }
 
-/// <summary>A dead end: a position from which the search could not continue.</summary>
+/// <summary>A dead end: an incomplete ordering of the operations that the search could not extend.</summary>
 /// <param name="Depth">The number of linearized operations.</param>
 /// <param name="Placed">The linearized operations, in order; empty if the history is too long to describe.</param>
-/// <param name="State">The key's state after those operations.</param>
-/// <param name="Next">The operations that could come next in real-time order. None of the candidates matches the key's state.</param>
-/// <param name="Awaited">The later operations that must still observe the key's current value.</param>
+/// <param name="State">The key's state after the linearized operations.</param>
+/// <param name="Next">The operations that could come next in real-time order. Each of these operations contradicts the key's state.</param>
+/// <param name="Awaited">The remaining operations that saw the key's current value, and so must come before the next write.</param>
 internal sealed record SearchDeadEnd(
     int Depth, IReadOnlyList<KeyEvent> Placed, SearchState State, IReadOnlyList<KeyEvent> Next, IReadOnlyList<KeyEvent> Awaited)
 {
-    /// <summary>The order at a dead end is described only for histories with at most this many operations.</summary>
+    /// <summary>The linearized operations are listed only if the history has at most this many operations.</summary>
     public const int MaxOrder = 64;
 
     /// <summary>Dead ends are recorded only for histories with at most this many operations.</summary>

@@ -2,11 +2,11 @@ using System.Numerics;
 
 namespace RaftStore.Verification.Search;
 
-/// <summary>The visited positions of a search: which operations are linearized, and the key's state after them. A position that failed once always fails, so it
-/// is not entered again.</summary>
-/// <remarks>A position has one bit per operation, and positions are compared exactly. Operations are linearized roughly in the order they were sent, so a
-/// position's bitmap usually begins with a long run of ones. To save memory, the cache omits the leading words of the bitmap in which every bit is
-/// set.</remarks>
+/// <summary>The visited positions of a search: which operations are linearized, and the key's state after them. The search never explores a position twice,
+/// because a position that led to no valid order once never will.</summary>
+/// <remarks>The set of linearized operations is stored as a bitmap, and the cache compares whole bitmaps rather than only their hashes. Operations are
+/// linearized roughly in the order they were sent, so a position's bitmap usually begins with a long run of ones. To save memory, the cache omits a bitmap's
+/// leading words if they contain only ones.</remarks>
 internal sealed class SearchCache(long maxBytes)
 {
     private const int HeaderWords = 6;
@@ -23,13 +23,13 @@ internal sealed class SearchCache(long maxBytes)
     private int _used;
     private long _blockWords;
 
-    /// <summary>Whether the limit is reached and no more positions fit.</summary>
+    /// <summary>Whether the cache has reached its memory limit.</summary>
     public bool IsFull { get; private set; }
 
     /// <summary>Remembers a position.</summary>
     /// <param name="placed">One bit per operation.</param>
-    /// <param name="first">The first operation that is not linearized.</param>
-    /// <param name="last">The last linearized operation; -1 if there is none.</param>
+    /// <param name="first">The index of the first operation that has not been linearized yet.</param>
+    /// <param name="last">The highest index of any linearized operation; -1 if there is none.</param>
     /// <returns>True if the position is new. If the cache is full, a new position is not stored.</returns>
     public bool Add(ulong[] placed, int first, int last, in SearchState state, in OptionalWriteCounts use)
     {

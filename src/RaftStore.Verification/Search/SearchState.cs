@@ -5,8 +5,8 @@ namespace RaftStore.Verification.Search;
 /// <see cref="Unseen"/>.</param>
 /// <param name="MinRevision">The revision of the last write or, if that is unknown, a lower bound for it.</param>
 /// <param name="CompletedAt">The highest revision of any response linearized so far; a later write must have a higher revision.</param>
-/// <param name="IsBound">True if <c>MinRevision</c> is exact rather than a lower bound, because an operation after the last write required that
-/// revision.</param>
+/// <param name="IsBound">True if <c>MinRevision</c> is exact rather than a lower bound. The revision becomes exact when a linearized operation requires the key
+/// to be at a specific revision.</param>
 internal readonly record struct SearchState(int Value, long MinRevision, long CompletedAt, bool IsBound)
 {
     public const int Absent = 0;
@@ -14,7 +14,8 @@ internal readonly record struct SearchState(int Value, long MinRevision, long Co
     public const int Unseen = -1;
 }
 
-/// <summary>How many optional writes of each kind were used. The search uses the writes of each kind in the order they were sent.</summary>
+/// <summary>How many optional writes (writes that may or may not have happened) of each kind the search has applied. The search uses the writes of each kind in
+/// the order they were sent.</summary>
 internal readonly record struct OptionalWriteCounts(int Deletes, int Puts, int PutsIfAbsent, int PutsIfExists)
 {
     public int Of(OptionalWriteKind kind) => kind switch

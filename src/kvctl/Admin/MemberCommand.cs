@@ -134,7 +134,7 @@ internal static class MemberCommand
             string[] staying = [.. session.Parsed.GetValue(names)!.Distinct()];
             ClusterStatus cluster = await GetClusterAsync(session, cancellationToken);
 
-            // Unreachable members go first, so that every step keeps a quorum. The leader goes last, so that leadership moves only once.
+            // Unreachable members are removed first, so that every step keeps a quorum. The leader is removed last, so that leadership moves only once.
             ClusterMember[] leaving = [.. cluster.Members.Where(member => !staying.Contains(member.Name) && member.ReadReplica != true)
                 .OrderBy(member => member.Healthy == true).ThenBy(member => member.Name == cluster.Leader)];
             string[] unfit = [.. staying.Except(cluster.Members.Where(member => member is { Role: "voter", Healthy: true }).Select(member => member.Name))];

@@ -73,7 +73,7 @@ internal sealed class BackupCommand
                 ? destination(parsed) : throw new UsageException("give --revision or --time, not both");
             SnapshotFiles.Check(into);
 
-            // The restore checks the directory again, but only after the download.
+            // Reject a non-empty directory now, because the restore itself would notice only after the download.
             if (Directory.Exists(into.Data) && Directory.EnumerateFileSystemEntries(into.Data).Any(entry => Path.GetFileName(entry) != "lost+found"))
             {
                 throw new UsageException($"--data {into.Data} is not empty. A restore never overwrites: name a new directory");
@@ -205,7 +205,7 @@ internal sealed class BackupCommand
         }
         catch (BackupException) when (!archive.ListBackups(file.Cluster).Any(backup => string.CompareOrdinal(backup.Name, file.Name) <= 0))
         {
-            // A running node has pruned the file since the listing.
+            // A running node deleted this old backup file after the files were listed.
             return true;
         }
     }

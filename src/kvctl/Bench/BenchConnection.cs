@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Bench;
 /// <summary>One connection to the server under test. A connection prefers its assigned endpoint, and fails over to the next reachable endpoint.</summary>
 internal abstract class BenchConnection : IDisposable
 {
-    /// <summary>The error of a request that was still running when the run ended.</summary>
+    /// <summary>The error label for a request that had no response yet when the benchmark ended.</summary>
     protected const string NoResponse = "no response";
 
     /// <summary>The backoff before an unreachable server is tried again.</summary>

@@ -2,7 +2,8 @@ using System.Diagnostics;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>Counts the responses of a run between <paramref name="from"/> and <paramref name="until"/>, which are <see cref="Stopwatch"/> timestamps.</summary>
+/// <summary>Counts the responses of a benchmark run. <paramref name="from"/> and <paramref name="until"/> are the <see cref="Stopwatch"/> timestamps at which
+/// the measurement starts and ends.</summary>
 /// <remarks>Recording is thread-safe. While clients run, read only <see cref="Succeeded"/> and <see cref="Failed"/>.</remarks>
 internal sealed class BenchStats(long from, long until)
 {

@@ -27,7 +27,8 @@ internal sealed class RequestGenerator
         _random.NextBytes(_value);
     }
 
-    /// <summary>The next request; null if the sequence has ended. In a sequence, the same key is returned until <see cref="Acknowledge"/> is called.</summary>
+    /// <summary>The next request; null if the sequence has ended. If keys are written sequentially, the same key is returned until <see cref="Acknowledge"/> is
+    /// called.</summary>
     public BenchRequest? Next()
     {
         _pendingKey = _sequence is null ? _random.NextInt64(_options.Keys) : _pendingKey ?? _sequence.Take();
@@ -51,8 +52,9 @@ internal sealed class KeyNumberAllocator(long first, long end)
 {
     private long _next = first;
 
-    /// <summary> Allocates key numbers that no earlier run has used. The first number is the Unix time in milliseconds, multiplied by 100,000. Two runs can use
-    /// the same key numbers only if the earlier run exceeds 100 million writes per second. The numbers fit in 18 digits until the year 2286.</summary>
+    /// <summary> Allocates key numbers that no earlier run has used. Key numbers start at the Unix time in milliseconds, multiplied by 100,000. Key numbers
+    /// cannot collide with those of an earlier run, unless that run exceeded 100 million writes per second. The numbers fit in 18 digits until the year
+    /// 2286.</summary>
     public static KeyNumberAllocator Unused() => new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 100_000, long.MaxValue);
 
     /// <summary>The next number; null if there are no more.</summary>

@@ -25,7 +25,7 @@ internal sealed class ChaosNodes
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         if (view.Cluster is null)
         {
-            // No node returned the members. Send the request again to get an exception with the reason.
+            // No node returned the members. Request the member list again, so that the client throws an exception that explains the failure.
             await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken);
         }
 

@@ -112,7 +112,7 @@ internal sealed record CheckTargetNode(string Name, Uri Endpoint, bool IsLearner
 /// <summary>A member that receives no requests, because its client address is not known.</summary>
 internal sealed record SkippedMember(string Name, bool IsLearner)
 {
-    /// <summary>The sentence for the report.</summary>
+    /// <summary>The sentence that tells the user why the member was skipped.</summary>
     public string Message => $"{Name}{(IsLearner ? ", a learner," : string.Empty)} is left out: its client address is not known, so it gets no requests "
         + $"and its state is not compared";
 }

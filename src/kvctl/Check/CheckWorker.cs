@@ -133,14 +133,14 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
 
     public long NowUs => NodeConnection.NowUs(clock);
 
-    /// <summary>The exclusive end of the registers' key range. Registers are the keys that are written repeatedly.</summary>
+    /// <summary>The exclusive end of the range of keys that are written repeatedly (the registers).</summary>
     public string RegistersEnd { get; } = options.Prefix + "r0";
 
     /// <summary>True once the history has <see cref="CheckRunOptions.MaxOperations"/> operations. The clients stop sending requests when the history is
     /// full.</summary>
     public bool IsFull => Volatile.Read(ref _turns) > options.MaxOperations;
 
-    /// <summary>Called when <see cref="IsFull"/> becomes true. May be called more than once.</summary>
+    /// <summary>Called when <see cref="IsFull"/> becomes true. The callback may run more than once.</summary>
     public Action? OnFull { get; set; }
 
     /// <summary>The number of successful operations so far.</summary>
@@ -150,7 +150,7 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
 
     public long Unknown => Volatile.Read(ref _unknown);
 
-    /// <summary>How many shard keys the clients have tried to create.</summary>
+    /// <summary>How many keys the clients have tried to create under the prefixes that list requests read.</summary>
     public int Members => Volatile.Read(ref _members);
 
     /// <summary>Waits. Returns early, without an exception, if <c>stop</c> is cancelled.</summary>

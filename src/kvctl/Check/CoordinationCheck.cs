@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>Runs the lease, session, lock and quota clients, and checks their responses against the models.</summary>
 internal sealed class CoordinationCheck
 {
-    /// <summary>The key prefix of these clients, relative to the run's prefix.</summary>
+    /// <summary>The key prefix of the lease, session, lock and quota clients, relative to the run's prefix.</summary>
     public const string Folder = "c/";
 
     /// <summary>The number of clients of each kind. With three lock clients, one holds the lock while two wait for it.</summary>

@@ -39,7 +39,7 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
     /// <summary>Acquires one lease, session or lock, and uses it until it expires or is released.</summary>
     protected abstract Task UseOneAsync(CancellationToken stop);
 
-    /// <summary>Records a grant. Returns a list, to which the caller adds its later requests for the granted lease, session or lock.</summary>
+    /// <summary>Records a grant. Returns the list in which the caller records all later requests for the same lease, session or lock.</summary>
     protected List<CoordinationCall> Begin(CoordinationCall grant, long ttlMs)
     {
         List<CoordinationCall> calls = [grant];
@@ -111,7 +111,7 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
     {
         public IReadOnlyList<(string Name, string Value)> Headers { get; init; } = [];
 
-        /// <summary>The errors that mean <see cref="CallOutcome.Gone"/>.</summary>
+        /// <summary>The error codes that are recorded as the outcome <see cref="CallOutcome.Gone"/>.</summary>
         public IReadOnlyList<string> GoneErrors { get; init; } = [];
 
         /// <summary>Copies the fields of a successful response into the call.</summary>

@@ -14,7 +14,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     /// <summary>How long the check keeps trying to heal a fault.</summary>
     private static readonly TimeSpan HealTimeout = TimeSpan.FromSeconds(30);
 
-    /// <summary>The time between two resets of a link. The interval is long enough for the nodes to reconnect and send requests.</summary>
+    /// <summary>The time between two connection resets, long enough for the nodes to reconnect and send requests.</summary>
     private static readonly TimeSpan ResetInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly CancellationTokenSource _aborted = new();
@@ -126,8 +126,8 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         {
             using var pause = CancellationTokenSource.CreateLinkedTokenSource(stop, Aborted);
 
-            // A slow leader transfers leadership after about five seconds. Most grey faults last until after the leadership transfer, but some end before or
-            // during the transfer.
+            // A slow leader transfers leadership after about five seconds. The fault's duration is random, so that the fault usually outlasts the leadership
+            // transfer, but sometimes ends before or during it.
             Task lasting = CheckContext.DelayAsync(kind == FaultKind.Grey ? RandomDuration(4500, 9000) : RandomDuration(1000, 5000), pause.Token);
             while (kind == FaultKind.Reset && await Task.WhenAny(lasting, Task.Delay(ResetInterval, CancellationToken.None)) != lasting)
             {
@@ -147,8 +147,8 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         Now = null;
     }
 
-    /// <summary>Picks a random minority of the nodes. For a failover, the minority includes the leader. A grey fault affects only the leader. A connection
-    /// reset affects the leader and one other node.</summary>
+    /// <summary>Picks a random minority of the nodes. For a failover, the minority includes the leader. A <see cref="FaultKind.Grey"/> fault delays only the
+    /// leader's messages. A connection reset affects the leader and one other node.</summary>
     private (NodeConnection[] Victims, NodeConnection[] Others) DrawVictims(FaultKind kind)
     {
         NodeConnection[] shuffled = [.. nodes];
@@ -161,8 +161,8 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         int minority = Math.Max(1, (nodes.Count(node => !node.Node.IsLearner) - 1) / 2);
         int count = kind == FaultKind.Grey ? 1 : 1 + _random.Next(minority);
 
-        // Learners, including read replicas, do not count towards a quorum. A fault may therefore kill or pause learners in addition to a minority of the
-        // voters.
+        // Learners, including read replicas, do not count towards a quorum. Killing or pausing learners in addition to a minority of the voters still leaves a
+        // quorum.
         NodeConnection[] more = [.. shuffled[count..].Where(node => kind is FaultKind.Kill or FaultKind.Pause && node.Node.IsLearner && _random.Next(2) == 0)];
         return kind == FaultKind.Reset ? (shuffled[..1], [.. shuffled.Skip(1).Take(1)])
             : ([.. shuffled[..count], .. more], [.. shuffled[count..].Except(more)]);

@@ -3,8 +3,8 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Attaches keys to a lease and renews the lease for a while. The worker then revokes the lease or lets it expire, and checks that renewals
-/// fail.</summary>
+/// <summary>Attaches keys to a lease and renews the lease for a while. Finally, the worker revokes the lease or lets it expire, and checks that the lease can
+/// no longer be renewed.</summary>
 internal sealed class LeaseWorker(CheckContext load, int seed, string prefix) : CoordinationWorker(load, seed)
 {
     protected override async Task UseOneAsync(CancellationToken stop)

@@ -3,11 +3,11 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Acquires a lock and writes the fencing token to a key named after the lock. The worker then releases the lock or lets it expire. Like a paused lock
-/// holder, the worker keeps writing until fencing rejects a write.</summary>
+/// <summary>Acquires a lock and writes the fencing token to a key named after the lock. After writing, the worker releases the lock or lets it expire. Like a
+/// paused lock holder, the worker keeps writing until fencing rejects a write.</summary>
 internal sealed class LockWorker(CheckContext load, int seed, string name) : CoordinationWorker(load, seed)
 {
-    /// <summary>The shortest TTL that the API allows. With this TTL, a lock can expire while its holder waits for a paused node.</summary>
+    /// <summary>The shortest TTL that the API allows. A short TTL lets a lock expire while its holder is waiting for a response from a paused node.</summary>
     private const int TtlMs = 1000;
 
     private readonly string _name = Uri.EscapeDataString(name);

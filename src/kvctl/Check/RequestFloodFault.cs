@@ -15,8 +15,8 @@ internal sealed class RequestFloodFault(CheckRunOptions options, Stopwatch clock
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Padding for each transaction: a failure branch with a 1 MiB value. The failure branch never runs, so the padding fills the log but not the
-    /// store.</summary>
+    /// <summary>Each transaction is padded with a failure branch that puts a 1 MiB value. The failure branch never runs, so the padding fills the log but not
+    /// the store.</summary>
     private readonly Lazy<byte[]> _ballast = new(() => Encoding.ASCII.GetBytes(
         $$$""","failure":[{"put":{"key":"{{{Base64(options.Prefix + "never")}}}","value":"{{{Convert.ToBase64String(new byte[1 << 20])}}}"}}]}"""));
 

@@ -23,7 +23,7 @@ internal sealed class SessionWorker(CheckContext load, int seed, string prefix) 
             calls.Add(await WriteAsync(grant.Lease, key, sequence, stop));
             if (calls[^1].IsDone)
             {
-                // Resend a recent write. Even if the cluster has already discarded its result, the write must not be applied again.
+                // Resend a recent write. A resent write must never be applied again, even if the cluster has discarded the write's result.
                 calls.Add(await WriteAsync(grant.Lease, key, Math.Max(1, sequence - Random.Next(SessionModel.ResultsKept + 1)), stop));
                 calls.Add(await SendAsync(read, stop));
                 sequence++;
@@ -31,8 +31,8 @@ internal sealed class SessionWorker(CheckContext load, int seed, string prefix) 
         }
     }
 
-    /// <summary>Opens a session. All attempts share one idempotency key, so a lost response does not leak a session. Any attempt may have opened the session,
-    /// so the first send time is recorded.</summary>
+    /// <summary>Opens a session. All attempts share one idempotency key, so a lost response does not leak a session. The send time of the first attempt is
+    /// recorded, because even an attempt without a response may have opened the session.</summary>
     private async Task<CoordinationCall> OpenAsync(CancellationToken stop)
     {
         Request open = new(CallKind.Grant, HttpMethod.Post, $"/v1/sessions")

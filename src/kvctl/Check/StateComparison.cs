@@ -37,7 +37,8 @@ internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDict
         return new StateComparison(null, 0, new Dictionary<string, string>(), problem);
     }
 
-    /// <summary>Adjusts the result for skipped members. If a voter was skipped, the states cannot be reported as equal.</summary>
+    /// <summary>Returns a result that takes into account the members whose state was not compared. If a voter was skipped, the states cannot be reported as
+    /// equal.</summary>
     public StateComparison Without(IReadOnlyList<SkippedMember> skipped)
     {
         string[] voters = [.. skipped.Where(member => !member.IsLearner).Select(member => member.Name)];

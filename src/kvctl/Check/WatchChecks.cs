@@ -4,7 +4,7 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>The watches of a run: one that may use any endpoint, and one that stays on each read replica or other learner.</summary>
+/// <summary>The watches of a run. One watch may use any endpoint, and each learner (including read replicas) has a watch of its own.</summary>
 internal sealed class WatchChecks : IDisposable
 {
     private readonly List<RaftStoreClient> _clients = [];

@@ -8,13 +8,14 @@ using static RaftStore.Kvctl.Doctor.UnitFormatter;
 
 namespace RaftStore.Kvctl.Doctor;
 
-/// <summary>Checks the cluster as a whole. Each check yields its problems, followed by a summary. A check without data yields nothing.</summary>
+/// <summary>Checks the cluster as a whole. Each check returns one finding per problem, and then a summary. A check returns no findings if the data that it
+/// needs is unavailable.</summary>
 internal static class ClusterChecks
 {
     /// <summary>The maximum lag, in entries. Even under load, a healthy follower lags by only a few batches.</summary>
     private const long MaxLag = 10_000;
 
-    /// <summary>A prefix is nearly full at this share of its quota, as in the alert rule.</summary>
+    /// <summary>A prefix counts as nearly full when it uses this percentage of its quota. The alert rule uses the same threshold.</summary>
     private const int NearlyFullPercent = 90;
 
     private const int MaxNamedPrefixes = 5;
@@ -27,7 +28,8 @@ internal static class ClusterChecks
         MemberRow[] voters = [.. view.Rows.Where(row => row.Member?.Role == "voter")];
         int responding = voters.Count(row => row.Status is not null);
 
-        // The leader may be up even if kvctl cannot reach it. Only a leader reports health, so a member reported as healthy implies that there is a leader.
+        // The leader may be up even if kvctl cannot reach it. Only a leader reports the health of members, so if any member is reported as healthy, there is a
+        // leader.
         bool hasLeader = view.HasReachableLeader || view.Rows.Any(row => row.Member?.Healthy == true);
         if (!view.HasReachableNode)
         {

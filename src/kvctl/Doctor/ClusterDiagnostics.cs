@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Doctor;
 /// <param name="Now">This machine's time in UTC, after the last response.</param>
 internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDiagnostics> Nodes, DateTime Now)
 {
-    /// <summary>How many times each clock is read. The quickest round trip gives the best estimate.</summary>
+    /// <summary>How many times each clock is read. The reading with the shortest round trip gives the best estimate of the clock offset.</summary>
     private const int ClockSamples = 3;
 
     /// <summary>The quotas of prefixes that the caller may see; empty if no member reports them.</summary>
@@ -23,8 +23,8 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         MemberRow[] reachable = [.. view.Rows.Where(row => row.Status is not null)];
 
-        // Ask each member for its state hashes at two log indexes. Idle members can report a hash at the highest applied index. Busy members keep the hashes of
-        // recent indexes that are multiples of 1,000.
+        // Ask each member for its state hashes at two log indexes. In an idle cluster, all members can report their state hash at the highest applied index.
+        // For a busy cluster, use an earlier index: members keep their recent state hashes at every 1,000th index.
         long[] indexes = [.. new[] { reachable.Max(row => row.Status!.AppliedIndex as long?), reachable.Min(row => row.Status!.StateHash?.Index) }
             .OfType<long>().Distinct()];
         NodeDiagnostics[] nodes = await Task.WhenAll(reachable.Select(async row => new NodeDiagnostics(row.Name ?? row.Address!, row.Endpoint!, row.Status!)

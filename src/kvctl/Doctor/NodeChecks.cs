@@ -3,7 +3,8 @@ using static RaftStore.Kvctl.Doctor.UnitFormatter;
 
 namespace RaftStore.Kvctl.Doctor;
 
-/// <summary>Checks each member's machine and resources. Each check yields its problems, followed by a summary. A check without data yields nothing.</summary>
+/// <summary>Checks each member's machine and resources. Each check returns one finding per problem, and then a summary. A check returns no findings if the data
+/// that it needs is unavailable.</summary>
 internal static class NodeChecks
 {
     /// <summary>An SSD syncs within a few milliseconds, and a cloud volume within about ten.</summary>
@@ -88,7 +89,8 @@ internal static class NodeChecks
             yield return finding;
         }
 
-        // All members hold the same keys, so one finding is enough. History is not counted, because it is compacted when puts need the space.
+        // All members hold the same keys, so one finding is enough. Old revisions are not counted as used space, because they are compacted when puts need the
+        // space.
         if (cluster.Nodes.Select(node => node.Status.Quota).Where(quota => quota is { LimitBytes: > 0 })
             .MaxBy(quota => (quota!.ReadOnly, quota.Alarm, Share(quota))) is not { } fullest)
         {

@@ -54,8 +54,8 @@ internal static class DelCommand
         return result.Deleted > 0 ? ExitCode.Ok : ExitCode.NotFound;
     }
 
-    /// <summary>Deletes a prefix in one request if the server allows it, otherwise page by page in key order. No cursor is kept between pages, so neither
-    /// compaction nor concurrent writers can end the deletion early.</summary>
+    /// <summary>Deletes a prefix in one request if the server allows it, otherwise page by page in key order. Each page is listed afresh instead of from a
+    /// cursor, so neither compaction nor concurrent writes can make the deletion stop early.</summary>
     public static async Task<DeleteResult> DeletePrefixAsync(Session session, byte[] prefix, CancellationToken cancellationToken)
     {
         KeyRange everything = KeyRange.Prefix(prefix);
@@ -75,8 +75,8 @@ internal static class DelCommand
                     cancellationToken: cancellationToken);
                 bool isLast = page.Entries.Count < 2 || (page.Cursor is null && pageSize == ListOptions.MaxPageSize);
 
-                // Leave the page's last key for the next batch. The range's end is exclusive, so including the last key would need an end key that is one byte
-                // longer. The longer end key could exceed the key size limit.
+                // Delete all keys of the page except the last, which is left for the next request. A range's end is exclusive, so including the last key would
+                // mean appending a byte to it, which could exceed the key size limit.
                 KeyRange batch = isLast ? everything : KeyRange.Between(page.Entries[0].Key, page.Entries[^1].Key);
                 if (await TryDeleteAsync(session.Client, batch, cancellationToken) is not { } result)
                 {

@@ -77,7 +77,8 @@ internal static class ClusterCommand
     private static async Task<int> RunAsync(
         ParseResult parsed, KvctlRunner kvctl, Func<ClusterManager, ParseResult, Task> run, CancellationToken cancellationToken)
     {
-        // Yield, so that System.CommandLine gets the task at once. Without the yield, System.CommandLine would not wait for the cleanup after Ctrl-C.
+        // Yield, so that this method returns its task to System.CommandLine before the work starts. Without the yield, System.CommandLine would not wait for
+        // the cleanup after Ctrl-C.
         await Task.Yield();
         int signalCode = InterruptedCode;
         using var terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => signalCode = TerminatedCode);

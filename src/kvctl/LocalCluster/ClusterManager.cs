@@ -27,7 +27,8 @@ internal sealed class ClusterManager
     private readonly CancellationToken _cancellation;
     private readonly ClusterDirectory _cluster;
 
-    /// <summary>Command prefixes for hints in messages: how to run kvctl, <c>kvctl cluster</c>, and <c>kvctl cluster</c> with this data directory.</summary>
+    /// <summary>The commands that hints tell the user to run: plain kvctl, <c>kvctl cluster</c>, and <c>kvctl cluster</c> with <c>DATA_DIR</c> set to this data
+    /// directory if necessary.</summary>
     private readonly string _kvctlName, _commandName, _self;
 
     /// <summary>The nodes that <c>up</c> has started; null unless <c>up</c> is running.</summary>
@@ -269,7 +270,7 @@ internal sealed class ClusterManager
         if (!File.Exists(_cluster.RunFile(node, "joins")) || !Directory.Exists(oldData))
         {
             // The old node is killed only after the cluster has accepted the replacement. --force is needed because the old node may still be running.
-            // A read replica skips this command, because it replaces its old membership when it joins.
+            // A read replica needs no "member replace", because the new replica replaces the old member when it joins.
             string[] replace = ["--timeout", "30s", "member", "replace", $"n{node}", "--peer", _cluster.PeerAddress(node), "--force"];
             _ = (_cluster.IsReadReplica(node) ? "" : await QueryAsync(replace))
                 ?? throw new ClusterException($"n{node} was not replaced; the reason is above. Its process and its data were left alone.");
@@ -329,7 +330,8 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <param name="discardLeftover">Whether to delete the files of a failed first start that used a different base port.</param>
+    /// <param name="discardLeftover">Whether to delete the files left by a failed attempt to create the cluster, if that attempt used a different base
+    /// port.</param>
     private bool TryLoad(bool discardLeftover = false)
     {
         if (!_cluster.TryLoad())
@@ -433,7 +435,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Fails if another program listens on a port of a stopped node. Responses from another program would be mistaken for responses from the
+    /// <summary>Fails if another program listens on a port of a stopped node. If another program had a node's port, kvctl would mistake that program for the
     /// node.</summary>
     private async Task RequireFreePortsAsync(params int[] nodes)
     {
@@ -454,7 +456,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Fails if no node is running. While all nodes are stopped, a request could reach another cluster that now uses the same ports.</summary>
+    /// <summary>Fails if no node is running. If this cluster is stopped, another cluster may be using its ports and would receive the requests.</summary>
     private void RequireRunning()
     {
         if (_cluster.Nodes.All(node => _cluster.Find(node) is null))
@@ -463,7 +465,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Returns the command that runs the server. The search for the server includes the output path of the build scripts.</summary>
+    /// <summary>Returns the command that runs the server. kvctl also looks for the server in the directory where the build scripts put it.</summary>
     private string[] FindServer()
     {
         string name = OperatingSystem.IsWindows() ? "raftstore.exe" : "raftstore";

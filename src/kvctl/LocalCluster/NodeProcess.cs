@@ -5,8 +5,8 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// <summary>A server process that outlives kvctl and its terminal. The pid file includes the start time, so that a reused pid is never signalled.</summary>
 internal sealed partial record NodeProcess(int Id, bool IsPaused)
 {
-    /// <summary>Redirects output to the log, <c>$0</c>, and detaches from the terminal. macOS has no <c>setsid</c>, so the script only ignores signals
-    /// there.</summary>
+    /// <summary>A shell script that redirects output to the log file (passed as <c>$0</c>), and detaches from the terminal. On macOS, which has no
+    /// <c>setsid</c>, the script ignores the terminal's signals but does not detach.</summary>
     private const string DetachScript = """trap '' HUP INT QUIT TSTP; exec $(command -v setsid) "$@" </dev/null >>"$0" 2>&1""";
 
     private const int SigTerm = 15;
@@ -35,7 +35,7 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
         using Process process = Process.Start(start)!;
         if (start.RedirectStandardOutput)
         {
-            // Wait for the pipe to close. The shell redirects its output only after it has begun to ignore the terminal's signals.
+            // Wait for the pipe to close. The shell script closes the pipe only after it has started to ignore signals from the terminal.
             process.StandardOutput.ReadToEnd();
         }
 

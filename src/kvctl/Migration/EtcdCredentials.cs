@@ -21,7 +21,7 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
     /// <summary>The longest response to accept, in bytes; null for any.</summary>
     public int? MaxResponseBytes { get; init; }
 
-    /// <summary>Parses a cluster id as <c>kvctl status</c> shows it; 0 for null.</summary>
+    /// <summary>Parses a cluster id in the format that <c>kvctl status</c> prints; returns 0 if the text is null or invalid.</summary>
     public static ulong ParseClusterId(string? text) => ulong.TryParse(text, NumberStyles.HexNumber, CultureInfo.InvariantCulture, out ulong id) ? id : 0;
 
     /// <summary>The credentials from <c>kvctl</c>'s own options.</summary>

@@ -6,8 +6,8 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Migration;
 
 /// <summary>Copies an etcd cluster into another store, mirrors changes until the cutover, and then compares both stores.</summary>
-/// <remarks>Locks and elections order their waiters by create revision. The import therefore creates the keys of each directory in their original order. A
-/// key's directory is its prefix up to the last slash.</remarks>
+/// <remarks>Locks and elections order their waiters by create revision. To preserve the order of waiters, the import creates the keys of each directory in
+/// their original order. A key's directory is its prefix up to the last slash.</remarks>
 internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient target, EtcdKeyRange range, LeaseMirror leases)
 {
     /// <summary>Keys in one transaction; etcd's limit is 128 operations.</summary>
@@ -109,8 +109,8 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         return different;
     }
 
-    /// <summary>Raises the target's revision, so that revisions from the source count as compacted. A client that resumes from a source revision must then
-    /// reload all keys.</summary>
+    /// <summary>Raises the target store's revision, so that the target treats every revision number of the source as compacted. A client that tries to resume
+    /// from a revision of the source gets a compaction error, and must reload all keys.</summary>
     private async Task BumpRevisionAsync(long sourceRevision, CancellationToken cancellationToken)
     {
         try
@@ -257,8 +257,8 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     }
 }
 
-/// <summary>Keeps the creation order within a directory. Keys of one transaction share a revision and are ordered by name, so the names in a batch must be in
-/// ascending order.</summary>
+/// <summary>Ensures that keys with the same parent path are created in their original order. Keys of one transaction share a revision and are ordered by name,
+/// so the names in a batch must be in ascending order.</summary>
 internal sealed class CreationOrderGuard
 {
     private readonly Dictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> _last = new(KeyComparer.Instance);

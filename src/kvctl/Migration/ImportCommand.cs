@@ -124,8 +124,8 @@ internal static class ImportCommand
         return ExitCode.Ok;
     }
 
-    /// <summary>Raises the store's revision if the store is empty, because an empty store is assumed to replace the exported store. A non-empty store is left
-    /// unchanged, because raising the revision would compact its history.</summary>
+    /// <summary>Raises the store's revision if the store is empty. An import into an empty store is assumed to be a migration, after which clients may still
+    /// hold revisions of the old store. A non-empty store is left unchanged, because raising the revision would compact its history.</summary>
     private static async Task BumpIfEmptyAsync(Session session, CancellationToken cancellationToken)
     {
         string reason = "the store has keys already";

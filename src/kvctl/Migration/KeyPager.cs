@@ -18,7 +18,7 @@ internal sealed class KeyPager(IEtcdClient store)
     private int _limit = 4;
 
     /// <summary>Lists all keys that a request selects, in key order.</summary>
-    /// <param name="request">Without a revision, each page shows the store at the time that page is read.</param>
+    /// <param name="request">If the request has no revision, each page is read at the store's latest revision.</param>
     public static async IAsyncEnumerable<KeyValue> ListAsync(
         IEtcdClient store, RangeRequest request, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -63,7 +63,7 @@ internal sealed class KeyPager(IEtcdClient store)
             }
             catch (EtcdException e) when (e.Code == StatusCode.ResourceExhausted && _limit > 1)
             {
-                // This page's values are much larger than estimated, so the page exceeds the memory limit of the store or of the client.
+                // The page exceeded a memory limit of the store or the client, because its values are much larger than estimated.
                 _limit = Math.Max(1, _limit / 8);
             }
         }

@@ -4,8 +4,8 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Copies leases with their ids, so that clients can keep renewing them in the new store. Until the cutover, this class renews each copy while the
-/// original lease exists.</summary>
+/// <summary>Copies leases with their ids, so that clients can keep renewing them in the new store. Until the clients switch to the new store, this class renews
+/// each copied lease as long as the original lease exists.</summary>
 /// <param name="source">The store with the original leases.</param>
 /// <param name="target">The store that gets the copies.</param>
 /// <param name="copiesUnused">Whether to copy leases without keys too.</param>
@@ -14,7 +14,7 @@ internal sealed class LeaseMirror(EtcdClient source, EtcdClient target, bool cop
     /// <summary>How often to check for copies that need renewal. The shortest TTL that etcd grants is 2 s.</summary>
     private static readonly TimeSpan RenewalPeriod = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>A copy is renewed this many times per TTL.</summary>
+    /// <summary>How many times a copied lease is renewed during one TTL.</summary>
     private const int RenewalShare = 3;
 
     private readonly ConcurrentDictionary<long, MirroredLease> _copies = [];

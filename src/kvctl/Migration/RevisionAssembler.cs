@@ -5,8 +5,8 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>The changes of one revision. A complete batch without events is a progress notification.</summary>
 /// <param name="Events">The changes, in order. A key may occur more than once.</param>
 /// <param name="Bytes">The size of the events; see <see cref="SizeOf"/>.</param>
-/// <param name="IsIncomplete">True if changes up to this revision are missing. If the revision was too large to keep, only its first event is left. An
-/// incomplete batch without events means that the store no longer has the changes and the watch has ended.</param>
+/// <param name="IsIncomplete">True if changes up to this revision are missing. If the revision was too large to keep, only its first event is left. If a batch
+/// is incomplete and has no events, the watch has ended because the store no longer has the requested changes.</param>
 internal sealed record RevisionEventBatch(long Number, List<Event> Events, long Bytes = 0, bool IsIncomplete = false)
 {
     /// <summary>The maximum number of bytes that a log entry or a result needs per operation, excluding the key and value.</summary>
@@ -48,8 +48,8 @@ internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValu
         List<RevisionEventBatch> complete = [];
         if (response.Events is not [_, ..] events)
         {
-            // A progress notification guarantees that all events up to its revision were sent. The response that confirms a new watch gives no guarantee about
-            // events.
+            // A progress notification guarantees that all events up to its revision were sent. The response that confirms a new watch also has no events, but
+            // does not count as a progress notification.
             if (!response.Created && _number == 0 && response.Header?.Revision > Revision)
             {
                 complete.Add(new RevisionEventBatch(Revision = response.Header.Revision, []));

@@ -17,7 +17,7 @@ internal interface IRevisionFeed : IAsyncDisposable
     /// <summary>Waits until <see cref="Peek"/> returns a revision or throws.</summary>
     Task WaitAsync(CancellationToken cancellationToken);
 
-    /// <summary>Tells the feed that the store has reached a revision. The feed will advance to the expected revision, even if no watched key has
+    /// <summary>Tells the feed that the store has reached a revision. The feed will advance to the given revision, even if no watched key has
     /// changed.</summary>
     void Expect(long revision);
 }
@@ -26,7 +26,7 @@ internal interface IRevisionFeed : IAsyncDisposable
 /// revision.</summary>
 internal sealed class RevisionFeed : IRevisionFeed
 {
-    /// <summary>The queue size at which the watch pauses. A full queue holds enough changes to fill the next transactions.</summary>
+    /// <summary>The queue size at which the watch pauses. The queue is large enough to supply the consumer's next transactions with changes.</summary>
     private const long MaxQueuedBytes = 4 << 20;
 
     /// <summary>The memory that a queued revision needs besides its events, in bytes.</summary>
@@ -151,7 +151,7 @@ internal sealed class RevisionFeed : IRevisionFeed
         _store.CheckCluster(response.Header);
         if (response is { Canceled: true, CompactRevision: 0 })
         {
-            // The reason is a gRPC error as text. After an Unauthenticated error, the client logs in again.
+            // The watch's cancel reason is the text of a gRPC error. After an Unauthenticated error, the client logs in again.
             string reason = response.CancelReason ?? "";
             bool Is(StatusCode code) => reason.Contains(code.ToString(), StringComparison.Ordinal);
             throw Is(StatusCode.Unauthenticated) ? new RpcException(new Status(StatusCode.Unauthenticated, reason)) : new EtcdException(
@@ -174,8 +174,8 @@ internal sealed class RevisionFeed : IRevisionFeed
         return response.CompactRevision == 0;
     }
 
-    /// <summary>Requests progress notifications until the feed reaches the expected revision. Cancels the watch if the member stops responding, as it does
-    /// without a quorum.</summary>
+    /// <summary>Requests progress notifications until the feed reaches the expected revision. Cancels the watch if the member stops responding, for example
+    /// because it has lost its quorum.</summary>
     private async Task MonitorAsync(IClientStreamWriter<WatchRequest> requests, CancellationTokenSource broken)
     {
         using PeriodicTimer ticks = new(ProgressPeriod);

@@ -8,8 +8,9 @@ namespace RaftStore.Kvctl.Mirroring;
 internal sealed record KeyDiff(List<RequestOp> Changes, byte[]? Rest)
 {
     /// <summary>Computes the operations. Deletions of adjacent keys are merged, so a range delete in the source needs only one operation.</summary>
-    /// <param name="pairs">All keys of a range, with the source on the left. The source's leases must already be mapped to placeholders.</param>
-    /// <param name="maxBytes">The maximum total size of the operations. The first operation is always included.</param>
+    /// <param name="pairs">All keys of a range, as pairs in which <c>Left</c> is from the source and <c>Right</c> is from the destination. The source's leases
+    /// must already be mapped to placeholders.</param>
+    /// <param name="maxBytes">The maximum total size of the operations. The result includes the first operation even if it exceeds the size limit.</param>
     public static async Task<KeyDiff> OfAsync(IAsyncEnumerable<ComparedKey> pairs, long maxBytes)
     {
         List<RequestOp> changes = [];
@@ -44,6 +45,7 @@ internal sealed record KeyDiff(List<RequestOp> Changes, byte[]? Rest)
 
     public static RequestOp Put(KeyValue item, long lease) => new() { RequestPut = new PutRequest { Key = item.Key, Value = item.Value, Lease = lease } };
 
-    /// <summary>True if the key sorts before the checkpoint keys. Listings omit the checkpoint keys, so a range delete must not span them.</summary>
+    /// <summary>True if the key sorts before the reserved keys in which mirrors store their checkpoints. Listings omit the checkpoint keys, so a range delete
+    /// must not span them.</summary>
     private static bool PrecedesCheckpoints(ReadOnlyMemory<byte> key) => key.Span.SequenceCompareTo(MirrorKeys.Prefix) < 0;
 }

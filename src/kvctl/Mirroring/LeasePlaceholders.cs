@@ -7,8 +7,8 @@ using RaftStore.Kvctl.Migration;
 namespace RaftStore.Kvctl.Mirroring;
 
 /// <summary>Manages placeholder leases, which replace the source's leases in the destination. A mirrored key must not expire on its own, even while the mirror
-/// is down. A key with a lease is therefore attached to a placeholder lease that never expires. The lease id records the original TTL, which starts to count
-/// down at promotion.</summary>
+/// is down. If a key has a lease in the source, its copy is attached to a placeholder lease that never expires. The id of a placeholder lease encodes the
+/// original TTL. The original TTL starts to count down when the destination is promoted to accept writes.</summary>
 /// <remarks>The source's lease ids cannot be reused, because they could collide with the destination's. The id of a placeholder has bit 62 set, then 28 bits of
 /// a hash of the prefix, then 34 bits of the TTL in seconds.</remarks>
 internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerable<long> ttls)
@@ -19,7 +19,8 @@ internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerab
     private const int TtlBits = 34;
     private const long TtlMask = (1L << TtlBits) - 1;
 
-    /// <summary>TTLs are rounded up to this many significant bits (by at most 6 %), which keeps the placeholders per prefix below 500.</summary>
+    /// <summary>TTLs are rounded up to this many significant bits, which adds at most 6 %. Rounding the TTLs keeps the number of placeholder leases per prefix
+    /// below 500.</summary>
     private const int SignificantBits = 5;
 
     /// <summary>The number of leases that are looked up at the same time.</summary>
@@ -43,7 +44,7 @@ internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerab
                 ids.Select(id => source.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = id }, cancellationToken)));
             foreach ((long id, LeaseTimeToLiveResponse lease) in ids.Zip(leases))
             {
-                // In a chain of mirrors, the source's lease is itself a placeholder. A lease that no longer exists gets a TTL of 1 s.
+                // In a chain of mirrors, the source's lease is itself a placeholder. If the source's lease no longer exists, assume that its TTL was 1 s.
                 long ttl = lease.GrantedTtl == Forever ? id & TtlMask : RoundUp(Math.Max(1, lease.GrantedTtl));
                 placeholders[id] = await GrantAsync(Math.Min(ttl, Forever - 1), cancellationToken);
             }
@@ -52,7 +53,8 @@ internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerab
         return placeholders;
     }
 
-    /// <summary>Moves the keys from the placeholders to ordinary leases, and revokes the placeholders. Idempotent. All mirrors must be fenced first.</summary>
+    /// <summary>Moves the keys from the non-expiring placeholder leases to ordinary leases, and revokes the placeholder leases. Idempotent. All mirrors must be
+    /// fenced first.</summary>
     /// <returns>The number of keys that were moved.</returns>
     public async Task<long> StartAsync(CancellationToken cancellationToken)
     {
@@ -133,7 +135,7 @@ internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerab
         }
         catch (EtcdException e) when (e.Code == StatusCode.FailedPrecondition)
         {
-            // An earlier run has already granted this placeholder.
+            // An earlier run of the mirror has already created this placeholder lease.
         }
 
         _granted.Add(ttl);

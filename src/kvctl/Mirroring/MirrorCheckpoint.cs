@@ -43,10 +43,10 @@ internal sealed record MirrorCheckpoint
     /// <summary>The source revision up to which changes have been mirrored.</summary>
     public long Revision { get; init; }
 
-    /// <summary>While copying: the first key that is not copied yet.</summary>
+    /// <summary>While the prefix is being copied, the first key that has not been copied yet.</summary>
     public byte[]? Cursor { get; init; }
 
-    /// <summary>While copying: the number of source keys that remain to be copied.</summary>
+    /// <summary>While the prefix is being copied, the number of source keys that remain.</summary>
     public long? KeysLeft { get; init; }
 
     /// <summary>The destination revision up to which the prefix has been checked for foreign writes.</summary>
@@ -97,7 +97,7 @@ internal sealed record MirrorCheckpoint
 internal sealed partial class MirrorCheckpointJson : JsonSerializerContext;
 
 /// <summary>An error that ends a mirror command and is not retried.</summary>
-/// <param name="message">Says what is wrong, and what to do.</param>
+/// <param name="message">The error message, which says what is wrong and how to fix it.</param>
 internal sealed class MirrorException(string message, int exitCode = Terminal.ExitCode.ConditionFailed) : Exception(message)
 {
     public int ExitCode { get; } = exitCode;

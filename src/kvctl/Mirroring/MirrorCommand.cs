@@ -7,12 +7,13 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Mirroring;
 
-/// <summary><c>mirror</c>: continuously replicates a prefix to another cluster. The subcommands show, verify, promote and reset the copy.</summary>
+/// <summary><c>mirror</c>: continuously replicates a prefix to another cluster. Subcommands let the user inspect, verify, promote or reset the mirrored
+/// copy.</summary>
 internal sealed class MirrorCommand
 {
     private static readonly TimeSpan ReportPeriod = TimeSpan.FromSeconds(1);
 
-    /// <summary>If text output is redirected and the mirror stays consistent, only one in this many status reports is printed.</summary>
+    /// <summary>When text output goes to a file or pipe, a consistent mirror prints its status only once per this many report periods.</summary>
     private const int QuietReports = 10;
 
     private readonly SourceOptions _source = new();

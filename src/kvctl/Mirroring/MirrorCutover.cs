@@ -56,9 +56,10 @@ internal static class MirrorCutover
     }
 
     /// <summary>Compares the destination with the source at the checkpoint's revision. Both clusters are read at fixed revisions, so clients and the mirror may
-    /// keep writing. After a promotion, the source's current revision is used, to reveal writes that were never mirrored.</summary>
-    /// <param name="isIdle">True if no client writes to the source's prefix. An idle source is read at its current revision, so the comparison needs no
-    /// history.</param>
+    /// keep writing. If the destination has been promoted, the comparison reads the source's current revision, which reveals writes that were never
+    /// mirrored.</summary>
+    /// <param name="isIdle">True if no client writes to the source's prefix. If the source is idle, it is read at its current revision, so the comparison works
+    /// even if old revisions were compacted.</param>
     /// <exception cref="MirrorException">The copy is incomplete, or the checkpoint belongs to a different source cluster.</exception>
     /// <exception cref="EtcdException">A revision was compacted while it was being read (<see cref="StatusCode.OutOfRange"/>).</exception>
     public static async Task<MirrorComparison> CompareAsync(
@@ -125,7 +126,7 @@ internal static class MirrorCutover
 
     /// <summary>Stops every mirror from writing, including one that is paused or cut off. This write shrinks the checkpoint, so it succeeds even if the
     /// destination has reached its quota.</summary>
-    /// <param name="acceptsIncomplete">True to fence the mirrors even if the copy is incomplete.</param>
+    /// <param name="acceptsIncomplete">True to stop the mirrors from writing even if the destination is not a complete copy yet.</param>
     /// <exception cref="MirrorException">The copy is incomplete.</exception>
     public static Task<MirrorCheckpoint> FenceAsync(MirrorDestination destination, bool acceptsIncomplete, CancellationToken cancellationToken) =>
         destination.UpdateAsync((current, _) => current.State switch

@@ -8,7 +8,7 @@ namespace RaftStore.Kvctl.Mirroring;
 /// <param name="NowMs">The time, in Unix milliseconds.</param>
 internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, long NowMs)
 {
-    /// <summary>The source's revision counts as unknown if the last probe is older than this. The mirror probes every second.</summary>
+    /// <summary>The source's revision counts as unknown if it has not been read for this long. The mirror reads the source's revision every second.</summary>
     private const long MaxProbeAgeMs = 5000;
 
     public string State => Checkpoint switch
@@ -24,14 +24,15 @@ internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, 
     /// <summary>The number of source revisions not mirrored yet, including revisions that change other prefixes; null if unknown.</summary>
     public long? LagRevisions => HasLag && NowMs - Checkpoint.ProbedAtMs <= MaxProbeAgeMs ? Math.Max(0, Checkpoint.SourceRevision - Checkpoint.Revision) : null;
 
-    /// <summary>The mirror's lag in seconds. Every write older than the lag has been mirrored. The lag grows while the source is unreachable or the mirror is
-    /// down, because the source may still accept writes. Null if nothing is being mirrored.</summary>
+    /// <summary>The mirror's lag in seconds. With a lag of N seconds, every write that is older than N seconds has been mirrored. The lag grows while the
+    /// source is unreachable or the mirror is down, because the source may still accept writes. Null if nothing is being mirrored.</summary>
     public double? LagSeconds => HasLag ? Math.Max(0, NowMs - Checkpoint.SyncedAtMs) / 1000.0 : null;
 
     private bool HasLag => Checkpoint.State is MirrorState.Copying or MirrorState.Following;
 
     /// <summary>Checks that the source is the cluster named in the checkpoint, and that its revision has not gone back.</summary>
-    /// <param name="source">The header of a linearizable read that began after the mirror reached the checkpoint's revision.</param>
+    /// <param name="source">The response header of a linearizable read from the source. The read must have started after the mirror reached the checkpoint's
+    /// revision.</param>
     /// <exception cref="MirrorException">The source is a different cluster, or has lost writes.</exception>
     public static void CheckSource(MirrorCheckpoint checkpoint, ResponseHeader source)
     {

@@ -23,7 +23,8 @@ internal abstract class MirroredPrefix(IEtcdClient store, byte[] prefix)
         KeyPager.ListAsync(store, request, cancellationToken).Where(item => !MirrorKeys.Contains(item.Key.Span));
 
     /// <summary>Watches the prefix.</summary>
-    /// <param name="maxBytes">The size limit for a revision. If a revision exceeds the size limit, only its first change is kept.</param>
+    /// <param name="maxBytes">The maximum total size of one revision's changes. If a revision's changes exceed the size limit, the watch delivers only the
+    /// first change.</param>
     public IRevisionFeed Watch(long after, long maxBytes) => store.Watch(Range, new RevisionAssembler(after, maxBytes, key => MirrorKeys.Contains(key.Span)));
 }
 
@@ -33,8 +34,8 @@ internal sealed class MirrorSource(IEtcdClient store, byte[] prefix) : MirroredP
 /// <summary>The destination of a mirror: the prefix and its checkpoint.</summary>
 internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : MirroredPrefix(store, prefix)
 {
-    /// <summary>The maximum number of operations in one transaction. A nested transaction and its enclosing transactions may have 128 operations in total. A
-    /// fan-out of 16 allows seven levels of nesting, or 268 million operations.</summary>
+    /// <summary>The maximum number of operations in one transaction. A nested transaction and its enclosing transactions may have 128 operations in total. With
+    /// 16 operations per level, transactions can be nested seven levels deep, which is enough for 268 million operations.</summary>
     private const int FanOut = 16;
 
     /// <summary>The maximum number of attempts in <see cref="UpdateAsync"/>. An update usually succeeds by the second attempt.</summary>
@@ -65,8 +66,8 @@ internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : Mirr
         return (checkpoint with { ModRevision = stored.ModRevision }, read.Header!);
     }
 
-    /// <summary>Atomically writes the checkpoint and applies the changes, if the stored checkpoint is unchanged since it was read. Comparing the stored
-    /// checkpoint makes a duplicate or delayed request harmless.</summary>
+    /// <summary>Atomically writes the checkpoint and applies the changes, if the stored checkpoint is unchanged since it was read. A duplicate or delayed
+    /// request has no effect, because the stored checkpoint no longer matches.</summary>
     /// <param name="next">The checkpoint to write. The new checkpoint must be derived from the last checkpoint read or written.</param>
     /// <returns>The new checkpoint.</returns>
     /// <exception cref="EtcdException">The stored checkpoint was replaced, possibly by an earlier attempt of this call (<see cref="StatusCode.Aborted"/>).
@@ -107,8 +108,8 @@ internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : Mirr
             }
             catch (EtcdException e) when (e.Code == StatusCode.Aborted)
             {
-                // A busy mirror would win every race to write the checkpoint. Touch the checkpoint, so that the mirror's next transaction fails and the mirror
-                // backs off.
+                // A busy mirror rewrites the checkpoint so often that every retry would conflict with it. Rewrite the checkpoint with its current value, so
+                // that the mirror's next transaction fails and the mirror backs off.
                 TxnRequest touch = new()
                 {
                     Compare = [new Compare { Key = _key, Result = CompareResult.Greater, Target = CompareTarget.Version }],

@@ -8,7 +8,8 @@ namespace RaftStore.Kvctl.Mirroring;
 
 /// <summary>The options of a mirror.</summary>
 /// <param name="Owner">An id that no other mirror process has.</param>
-/// <param name="AllowsSplit">True to split changes that exceed one transaction. After a split, the destination is incomplete until it has caught up.</param>
+/// <param name="AllowsSplit">True to split changes that exceed one transaction. If changes are split across transactions, the destination is an incomplete copy
+/// until the mirror has caught up.</param>
 internal sealed record MirrorOptions(string Owner, bool AllowsSplit)
 {
     /// <summary>Revisions are merged into transactions of up to this many bytes. A large transaction delays the destination's other writes.</summary>
@@ -24,7 +25,8 @@ internal sealed record MirrorOptions(string Owner, bool AllowsSplit)
 }
 
 /// <summary>Continuously replicates a prefix to another cluster (ADR 36). Invariant: the keys before the checkpoint's cursor equal the source's keys at the
-/// checkpoint's revision. If the checkpoint has no cursor, the whole prefix equals the source at the checkpoint's revision.</summary>
+/// checkpoint's revision. Once the copy is complete, the checkpoint has no cursor, and the whole prefix equals the source at the checkpoint's
+/// revision.</summary>
 /// <remarks>After any error, the mirror discards its in-memory state and resumes from the stored checkpoint, as it does after a crash.</remarks>
 internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination destination, MirrorOptions options) : IAsyncDisposable
 {
@@ -37,8 +39,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
     /// <summary>The interval between probes of the source's revision. If the prefix is idle, the checkpoint is written once per probe interval.</summary>
     private const long ProbePeriodMs = 1000;
 
-    /// <summary>The maximum number of probes kept until the mirror reaches their revisions. Probes beyond the limit are dropped, which can only make the
-    /// reported lag too high.</summary>
+    /// <summary>The maximum number of queued probes (readings of the source's revision, used to compute the lag). If the queue is full, new readings are
+    /// dropped, so the reported lag may be too high but never too low.</summary>
     private const int MaxProbes = 3600;
 
     private static readonly TimeSpan IdleWait = TimeSpan.FromMilliseconds(250);
@@ -61,7 +63,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
     private volatile MirrorCheckpoint _checkpoint = MirrorCheckpoint.None;
     private bool _isOwner;
 
-    /// <summary>The last source revision processed. The checkpoint's revision is lower if the latest revisions changed no copied key.</summary>
+    /// <summary>The last source revision processed. The stored checkpoint can lag behind this revision if the latest revisions changed none of the copied
+    /// keys.</summary>
     private long _revision;
     private long _auditedRevision;
 
@@ -246,8 +249,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         await ProbeAsync(changes, cancellationToken);
         if (!await AuditAsync(_audit!, cancellationToken))
         {
-            // Resync at the mirrored revision, not the current one. The watch can still replay the newer changes, whereas a resync might not fit them into one
-            // transaction.
+            // Resynchronize with the source as of the last mirrored revision, not as of its current revision. Newer changes are left to the watch, because
+            // resynchronizing them too might exceed the size of one transaction.
             await ResyncAsync(_revision, "the destination's history was compacted", hasLostAudit: true, cancellationToken);
             return true;
         }
@@ -283,7 +286,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         return batch.Count > 0 || isFull;
     }
 
-    /// <summary>Merges the next revisions into one batch, with the last change of each key. Skips keys that have not been copied yet.</summary>
+    /// <summary>Merges the next revisions into one batch, with the last change of each key. Skips changes to keys that the initial copy has not reached
+    /// yet.</summary>
     private (Dictionary<ReadOnlyMemory<byte>, Event> Batch, long Revision, bool IsFull) TakeBatch(IRevisionFeed changes)
     {
         Dictionary<ReadOnlyMemory<byte>, Event> batch = new(KeyComparer.Instance);
@@ -331,10 +335,10 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         }
     }
 
-    /// <summary>Copies the next page of keys, as of the last revision processed. Each page is read at a recent revision, so even a long copy needs no old
-    /// history.</summary>
-    /// <returns>False if the last revision processed has been compacted. After a compaction, the watch either delivers a newer revision or reports that changes
-    /// are missing.</returns>
+    /// <summary>Copies the next page of keys, as of the last revision processed. Each page is read at a recent revision, so even a slow copy does not depend on
+    /// old revisions that may be compacted.</summary>
+    /// <returns>False if the last revision processed has been compacted. If the source has compacted the revision, the watch will either deliver a newer
+    /// revision or report that changes are missing.</returns>
     private async Task<bool> TryCopyPageAsync(byte[] cursor, CancellationToken cancellationToken)
     {
         EtcdKeyRange range = source.Range with { Key = cursor };
@@ -421,7 +425,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             IAsyncEnumerable<KeyValue> copies = destination.ListAsync(range.ToRequest(), cancellationToken);
             await foreach (ComparedKey pair in StoreKeyComparison.PairAsync(ToCopiesAsync(pages, cancellationToken), copies, cancellationToken))
             {
-                // If the source lacks the key, the time of the deletion is unknown, so assume the latest possible revision: that of the listing.
+                // A key that the source lacks was deleted at an unknown revision. Assume that the key was deleted as late as possible, at the revision that is
+                // being listed.
                 bool isUnchanged = _checkpoint.State == MirrorState.Following && (pair.Left?.ModRevision ?? revision) <= _revision;
                 yield return isUnchanged && !pair.HaveSameValue
                     ? throw await StopAtAsync(pair.Key, "or the source has lost writes", cancellationToken) : pair;
@@ -429,7 +434,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         }
     }
 
-    /// <summary>Returns the source's keys without checkpoints, and with placeholders instead of their leases.</summary>
+    /// <summary>Returns the source's keys as the destination should store them: checkpoint keys are left out, and each lease is replaced by its placeholder
+    /// lease.</summary>
     private async IAsyncEnumerable<KeyValue> ToCopiesAsync(IAsyncEnumerable<List<KeyValue>> pages, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await foreach (List<KeyValue> page in pages.WithCancellation(cancellationToken))
@@ -456,7 +462,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             int[] lengths = [0, .. changes.Select(change => change.RequestPut?.Value.Length ?? 0)];
             string refusal = $"{e.Message.TrimEnd('.')} ({TextFormat.Count(changes.Count, "operation")}; the longest value has {lengths.Max()} bytes)";
 
-            // Splitting cannot help if one key or value is too long.
+            // Splitting the transaction cannot help if one key or value is too long.
             bool isItem = e.Message.Contains("request is too large", StringComparison.Ordinal) && lengths.Sum() - lengths.Max() <= options.BatchBytes;
             return isItem ? throw new MirrorException($"{refusal}. {RaiseTheLimits}") : refusal;
         }
@@ -492,7 +498,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             _probing = ReadAsync(_checkpoint with { Revision = _revision }, NowMs);
         }
 
-        // A failed probe ends the watch. Throw the probe's error only after all received changes have been applied.
+        // A failure to read the source's revision ends the watch. Throw the error only after all received changes have been applied.
         if (_probing is { IsCompleted: true } done && (done.IsCompletedSuccessfully || changes.Peek() is null))
         {
             _probing = null;
@@ -519,7 +525,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         }
     }
 
-    /// <summary>Checks the destination's new revisions for foreign writes. A write is foreign unless the same revision wrote the checkpoint.</summary>
+    /// <summary>Checks the destination's new revisions for foreign writes, meaning writes that no mirror made. A mirror's own writes are recognizable, because
+    /// they update the checkpoint in the same revision.</summary>
     /// <returns>False if the revisions to check have been compacted.</returns>
     private async Task<bool> AuditAsync(IRevisionFeed audit, CancellationToken cancellationToken)
     {

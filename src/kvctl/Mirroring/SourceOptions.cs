@@ -9,7 +9,7 @@ internal sealed class SourceOptions
 {
     private const string PasswordVariable = "KVCTL_FROM_PASSWORD";
 
-    /// <summary>The size limit for a response, in bytes. The limit bounds the mirror's memory, and leaves room for a value of the maximum length.</summary>
+    /// <summary>The size limit for a response, in bytes. The limit caps the mirror's memory use, but is high enough for the largest possible value.</summary>
     private const int MaxResponseBytes = 2 * Kv.HardLimits.MaxValueBytes;
 
     private readonly Option<string?> _endpoints = Option("--from", "URL,…", "Client addresses of the source, separated by commas.");

@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>The options of every command.</summary>
 internal sealed class GlobalOptions
 {
-    /// <summary>The addresses of <c>scripts/cluster.sh</c>, and of a server started without flags.</summary>
+    /// <summary>The addresses used by the nodes that <c>scripts/cluster.sh</c> starts, and by a server that is started without flags.</summary>
     public const string DefaultEndpoints = "http://127.0.0.1:7401,http://127.0.0.1:7402,http://127.0.0.1:7403,http://127.0.0.1:7400";
 
     private const int ClusterIdLength = 16;
@@ -169,7 +169,8 @@ internal sealed class GlobalOptions
 
 /// <summary>The cluster that a command talks to.</summary>
 /// <param name="Endpoints">The client addresses of the cluster's nodes.</param>
-/// <param name="IsExplicit">True if the user specified the endpoints. Some of the default endpoints usually have no node.</param>
+/// <param name="IsExplicit">True if the user specified the endpoints. The default endpoints are only guesses, so it is normal for some of them to be
+/// unreachable.</param>
 /// <param name="ClusterId">The expected cluster id; null to accept the cluster at the endpoints.</param>
 /// <param name="Context">The saved context that supplied the endpoints, or null.</param>
 internal sealed record TargetCluster(IReadOnlyList<Uri> Endpoints, bool IsExplicit, string? ClusterId, SavedContext? Context = null);

@@ -15,7 +15,7 @@ internal sealed class KvctlRootCommand : RootCommand
         Io = io;
         Directives.Clear();
 
-        // Keys and paths begin with a slash. With "/h" as an alias for help, "put /h 1" would print the help, write nothing, and exit with 0.
+        // Keys and paths begin with a slash. If "/h" were an alias for --help, "put /h 1" would print the help and exit with 0 instead of writing the key.
         HelpOption help = Options.OfType<HelpOption>().Single();
         help.Aliases.Remove("/h");
         help.Aliases.Remove("/?");

@@ -9,7 +9,7 @@ internal static class RequestErrors
     /// <summary>The advice for an expired certificate; see <see cref="IsCertificateExpired"/>.</summary>
     public const string RenewCertificate = "The node's certificate or its CA has expired, or is not valid yet. Renew it, and check the clocks.";
 
-    /// <summary>Server errors mention HTTP API parameters. This table translates those parameters to kvctl's options.</summary>
+    /// <summary>Maps the HTTP API parameters that appear in the server's error messages to the corresponding kvctl options.</summary>
     private static readonly (string Api, string Kvctl)[] Translations =
     [
         ("?force=true", "--force"),

@@ -8,7 +8,8 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>One run of a command: its options, its client and its output.</summary>
 internal sealed class Session : IDisposable
 {
-    /// <summary><c>kvctl lock</c> passes the lock's fencing token to its child process in this variable. Writes include the token if it is set.</summary>
+    /// <summary><c>kvctl lock</c> passes the lock's fencing token to its child process in this variable. If the variable is set, kvctl sends the fencing token
+    /// with its writes.</summary>
     public const string FenceVariable = "RAFTSTORE_FENCE";
 
     private const int MaxKeyBytes = Kv.HardLimits.MaxKeyBytes;
@@ -62,7 +63,7 @@ internal sealed class Session : IDisposable
 
     public IReadOnlyList<Uri> Endpoints { get; }
 
-    /// <summary>Whether the user specified the endpoints. If false, the default endpoints are used, and some of those usually have no node.</summary>
+    /// <summary>Whether the user specified the endpoints. The default endpoints are only guesses, so it is normal for some of them to be unreachable.</summary>
     public bool HasExplicitEndpoints { get; }
 
     /// <summary>Whether the endpoints come from a saved context.</summary>

@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Sessions;
 internal static class TlsFiles
 {
     /// <summary>Reads PEM files.</summary>
-    /// <param name="names">The names of the three options or variables, for error messages.</param>
+    /// <param name="names">The names of the options or environment variables that supplied the files, for error messages.</param>
     /// <param name="caFile">The CAs to trust; null for the system's trust store.</param>
     /// <param name="certificate">The client certificate; null for none.</param>
     /// <param name="key">The certificate's key.</param>

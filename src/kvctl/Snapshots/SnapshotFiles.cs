@@ -15,7 +15,7 @@ namespace RaftStore.Kvctl.Snapshots;
 /// <param name="Data">The data directory.</param>
 /// <param name="Name">The name of the new cluster's only member.</param>
 /// <param name="Peer">The member's peer address.</param>
-/// <param name="Bump">How far to raise the revision; null for the default.</param>
+/// <param name="Bump">How much to add to the restored store's revision; null for the default.</param>
 internal sealed record RestoreTarget(string Data, string Name, string Peer, long? Bump);
 
 /// <summary><c>snapshot inspect</c> and <c>snapshot restore</c>: work on snapshot files, without any node.</summary>

@@ -3,7 +3,7 @@ namespace RaftStore.Kvctl.Terminal;
 /// <summary>Reads a value or a transaction from a file or from standard input, byte for byte.</summary>
 internal static class InputFile
 {
-    /// <summary>The upper bound of the server's value size limit.</summary>
+    /// <summary>The largest value size that a server can be configured to accept.</summary>
     private const int MaxBytes = 16 * 1024 * 1024;
 
     /// <summary>Reads a whole file.</summary>

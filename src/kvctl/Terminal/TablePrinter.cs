@@ -45,8 +45,8 @@ internal static class TablePrinter
             table.AddRow(shown.Select(column => new Text(row[column])));
         }
 
-        // The border adds a margin on the right and blank lines around the table. Remove the margin and the blank lines, and shorten the horizontal line to the
-        // width of the cells.
+        // The table's border style adds a right margin, and blank lines above and below the table. Remove the margin and the blank lines, and shorten the
+        // horizontal line to the width of the cells.
         int width = Math.Max(terminalWidth, minWidth) + Indent.Length;
         var options = new RenderOptions(new Capabilities { Unicode = true }, new Size(width, cells.Length));
         string text = string.Concat(((IRenderable)table).Render(options, width).Select(segment => segment.Text));

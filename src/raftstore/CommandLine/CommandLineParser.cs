@@ -57,7 +57,7 @@ internal sealed class CommandLineParser
     /// <exception cref="SettingsException">An argument is unknown, has no value, or is given twice.</exception>
     public bool Parse(IReadOnlyList<string> arguments, List<(string Name, string Text)> values, TextWriter output)
     {
-        // System.CommandLine would take the next argument as the value of "--zone=".
+        // Pass the empty value of "--zone=" as a separate argument, or System.CommandLine would use the next argument as the value.
         arguments = [.. arguments.SelectMany<string, string>(argument => argument == "--zone=" ? ["--zone", ""] : [argument])];
         ParseResult result = _root.Parse(arguments, new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
         if (result.UnmatchedTokens is [var unknown, ..])

@@ -100,7 +100,7 @@ internal static partial class SettingSources
     }
 
     /// <summary>True for a variable that Kubernetes sets for a service, such as <c>RAFTSTORE_CLIENT_SERVICE_HOST</c> or <c>RAFTSTORE_CLIENT_PORT_7400_TCP</c>.
-    /// A <c>…_PORT</c> variable counts only if its value is a URL such as tcp://…, because the name alone could be a misspelt setting.</summary>
+    /// A variable named <c>…_PORT</c> could also be a misspelt setting, so it is attributed to Kubernetes only if its value is a URL such as tcp://….</summary>
     private static bool IsServiceLink(string variable, string? value) => ServiceLink().IsMatch(variable)
         || (variable.EndsWith("_PORT", StringComparison.Ordinal) && value?.Split("://") is ["tcp" or "udp" or "sctp", _]);
 

@@ -107,7 +107,7 @@ internal static class RecoverCommand
                 $"node {state.Identity.Name} is not a member of its cluster, according to this directory: it was removed, or had not joined yet. Use another "
                 + $"member's directory");
 
-        // Each discarded log entry may have created a revision.
+        // Recovery discards the unapplied log entries, but each of them may have created a revision in the old cluster.
         KvView view = state.Store.Current;
         (long, long) last = (state.Last.Index, view.Revision + state.Last.Index - view.AppliedIndex);
         RestoredCluster plan = RestoredCluster.Create(state.Identity.Name, peer, last, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(), bump)

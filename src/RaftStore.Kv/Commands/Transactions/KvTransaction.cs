@@ -32,10 +32,10 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <inheritdoc/>
     public int ValueBytes => Math.Max(success.ValueBytes, failure.ValueBytes);
 
-    /// <summary>True if no branch can change anything. Such a transaction can be executed by <see cref="Reads.KvReader.Read(KvTransaction)"/>.</summary>
+    /// <summary>True if no branch can change anything. A read-only transaction can be executed by <see cref="Reads.KvReader.Read(KvTransaction)"/>.</summary>
     public bool OnlyReads => success.OnlyReads && failure.OnlyReads;
 
-    /// <summary>The number of comparisons, plus the operations of the longer branch. Nested transactions are included.</summary>
+    /// <summary>The number of comparisons plus the number of operations in the longer branch. Nested transactions are included.</summary>
     public int Parts => compares.Count + Math.Max(success.Parts, failure.Parts);
 
     /// <summary>The maximum number of range comparisons and range operations that one execution can run.</summary>

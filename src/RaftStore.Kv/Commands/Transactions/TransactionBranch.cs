@@ -21,7 +21,8 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     /// <summary>The commands to execute. Each nested transaction is paired with its chosen branch.</summary>
     internal (ReadOnlyMemory<byte> Command, TransactionBranch? Nested)[] Operations { get; private set; } = [];
 
-    /// <summary>The index leaf of each put's key, by operation number. Set by <see cref="Prefetch"/>; null for a short branch.</summary>
+    /// <summary>The index leaf of each put's key, by operation number. <see cref="Prefetch"/> sets this property, but leaves it null if the branch has few
+    /// operations.</summary>
     internal IndexNode[]? LikelyLeaves { get; private set; }
 
     /// <summary>Looks up the keys of all puts in one batch. Apply thread only.</summary>

@@ -13,7 +13,8 @@ internal sealed class TransactionQuotaCheck(KvState state)
 
     private static readonly Comparer<QuotaTable.Meter> InnermostFirst = Comparer<QuotaTable.Meter>.Create((left, right) => right.Position - left.Position);
 
-    /// <summary>The puts to keys under a quota. A put is removed if a later operation overwrites or deletes its key.</summary>
+    /// <summary>The transaction's puts whose keys are covered by a prefix quota. A put is removed from this set if a later operation overwrites or deletes its
+    /// key.</summary>
     private readonly SortedSet<KeySizeChange> _puts = new(KeyOrder);
     private readonly List<KeyRange> _deletes = [];
 
@@ -56,7 +57,8 @@ internal sealed class TransactionQuotaCheck(KvState state)
         }
     }
 
-    /// <summary>The usage that the puts add to each quota. A key that is deleted and put again counts as new; the caller subtracts its old size.</summary>
+    /// <summary>The usage that the puts add to each quota. If the transaction deletes a key and then puts it, this method counts the key as new. The caller
+    /// subtracts the sizes of deleted keys.</summary>
     private SortedDictionary<QuotaTable.Meter, QuotaUsageDelta> GrowthOfPuts(RangeSet deleted)
     {
         SortedDictionary<QuotaTable.Meter, QuotaUsageDelta> sums = new(InnermostFirst);

@@ -25,8 +25,8 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     /// <summary>The encoded length of the longest item, in bytes.</summary>
     public int LongestBytes { get; private set; }
 
-    /// <summary>Reads the items of a range. A short range is read immediately. A long range is only measured, and its items are read while the response is
-    /// sent. Deferred items require the reader to stay open until the request ends.</summary>
+    /// <summary>Reads the items of a range. A short range is read immediately. For a long range, only the encoded size is computed now; the items are read
+    /// while the response is sent. Deferred items require the reader to stay open until the request ends.</summary>
     /// <returns>The items, and whether the query's limit excluded any items.</returns>
     public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
     {

@@ -30,7 +30,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
     /// <summary>Checks a user's password and issues a token.</summary>
     public async Task<AuthenticateResponse> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
     {
-        // Check the length again after decompression, because the request stays in memory until its password is hashed.
+        // Check the request's size again now that it is decompressed, because the request stays in memory while it waits for password hashing.
         if (await MessageMemoryLimiter.CheckPublicAsync((request.Name?.Length ?? 0) + (request.Password?.Length ?? 0)) is { } tooLong)
         {
             throw EtcdErrors.Of(tooLong);

@@ -20,7 +20,8 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
         return ToResponse(node.Members!);
     }
 
-    /// <summary>Adds a member, which need not be running yet. The member is identified by its address until it starts and reports its name.</summary>
+    /// <summary>Adds a member, which need not be running yet. The new member's peer address serves as its name until the member starts and reports its real
+    /// name.</summary>
     public async Task<MemberAddResponse> AddAsync(EtcdCall call, MemberAddRequest request)
     {
         string peer = ToAddress(request.PeerUrls);

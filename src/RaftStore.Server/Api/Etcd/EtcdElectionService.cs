@@ -43,7 +43,8 @@ internal sealed class EtcdElectionService(NodeService node, EtcdWaitQueue queue,
             ? new LeaderResponse { Header = found.Header, Kv = leader } : throw EtcdErrors.Unknown("election: no leader");
     }
 
-    /// <summary>Streams the leader's key whenever a new leader is elected or the leader proclaims a value. Starts with the current leader.</summary>
+    /// <summary>Streams the leader's key whenever a new leader is elected or the leader proclaims a value. The first message describes the current
+    /// leader.</summary>
     public async Task ObserveAsync(EtcdCall call, LeaderRequest request, IServerStreamWriter<LeaderResponse> responses)
     {
         for (long sent = 0; ;)

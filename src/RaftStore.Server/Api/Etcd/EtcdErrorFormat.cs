@@ -68,8 +68,8 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         json.WriteNumber("code"u8, (int)status.StatusCode);
     });
 
-    /// <summary>Writes the error line that ends a failed stream. The line has the fields that official etcd builds send, plus the <c>code</c> field that
-    /// Debian's build sends.</summary>
+    /// <summary>Writes the error line that ends a failed stream. The error line has the same fields as in official etcd builds, plus the <c>code</c> field that
+    /// Debian's etcd package adds.</summary>
     public static void WriteStreamEnd(HttpResponse response, Status status) => WriteJson(response, status, json =>
     {
         int httpStatus = EtcdErrors.HttpStatus(status.StatusCode);

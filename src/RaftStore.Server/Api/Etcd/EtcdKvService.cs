@@ -143,7 +143,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     }
 
     /// <summary>Builds the response to a command, and takes ownership of the outcome's reader.</summary>
-    /// <param name="hasWritten">True if the command was a write. If building the response fails, the error says that the write was applied.</param>
+    /// <param name="hasWritten">True if the command was a write. If the response to a write cannot be built, the error tells the client that the write was
+    /// still applied.</param>
     public static async ValueTask<T> RespondAsync<T>(EtcdCall call, ChangeOutcome outcome, bool hasWritten, Func<ValueTask<T>> make)
         where T : class
     {
@@ -170,7 +171,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     private static ReadConstraints ConstraintsOf(RangeRequest request)
         => new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null) { ReadsKeys = true };
 
-    /// <summary>Releases the reader. If the response has deferred items, the release is delayed until the request ends.</summary>
+    /// <summary>Releases the reader. If the response still has items to read from the store, the reader stays open until the request ends.</summary>
     private static void Release(EtcdCall call, KvReader? reader, object? response)
     {
         if (reader is not null && DeferredKeyValueList.In(response).Any())

@@ -53,7 +53,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         }
         catch (OperationCanceledException) when (!call.Cancelled.IsCancellationRequested)
         {
-            // A renewal failed, and its error is thrown below.
+            // A failed lease renewal caused this cancellation, and the renewal's error is thrown below.
         }
         finally
         {
@@ -122,11 +122,12 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
 
     private async Task<LeaseKeepAliveResponse> RenewAsync(EtcdCall call, long id)
     {
-        // Create the header before renewing. This order guarantees to clients that the lease existed at the header's revision.
+        // Create the response header before renewing the lease, so that the lease is guaranteed to have existed at the header's revision.
         ResponseHeader header = node.Header();
         ChangeOutcome outcome = await leases.RenewAsync(call.Service, id);
 
-        // A missing or forbidden lease gets a TTL of 0. An error would end the stream and stop the renewals of the client's other leases.
+        // Report a TTL of 0 if the lease does not exist or the caller may not renew it. Returning an error would end the stream, and the client's other leases
+        // would no longer be renewed.
         return outcome.Problem is { } refused && refused.Type != ProblemType.LeaseNotFound && refused.Type != ProblemType.Forbidden
             ? throw EtcdErrors.Of(refused)
             : new LeaseKeepAliveResponse { Header = header, Id = id, Ttl = (outcome.Result.Lease?.TtlMs ?? 0) / 1000 };

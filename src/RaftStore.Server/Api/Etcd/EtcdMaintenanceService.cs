@@ -12,7 +12,7 @@ using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>etcd's service <c>Maintenance</c>. The service's responses describe this node.</summary>
+/// <summary>etcd's service <c>Maintenance</c>. Responses describe only the node that handles the call.</summary>
 internal sealed class EtcdMaintenanceService(NodeService node, KvService store, MemberService members, ServerSettings settings)
 {
     /// <summary>The cluster version reported to clients. As in etcd, the cluster version's patch number is 0.</summary>
@@ -64,9 +64,9 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         });
     }
 
-    /// <summary>Lists, raises or clears alarms. An alarm means that the store is full or that this node's data is corrupt. An alarm clears automatically when
-    /// its cause is gone, unless an operator or <see cref="NodeQuota"/> has made the store read-only. As in etcd, the response names the alarm that the request
-    /// raised or cleared.</summary>
+    /// <summary>Lists, raises or clears alarms. An alarm means that the store is full or that this node's data is corrupt. Alarms normally clear automatically
+    /// when their cause is gone. The NOSPACE alarm stays active if an operator or <see cref="NodeQuota"/> has made the store read-only. As in etcd, the
+    /// response names the alarm that the request raised or cleared.</summary>
     public async Task<AlarmResponse> AlarmAsync(EtcdCall call, AlarmRequest request)
     {
         bool isSet = request.Action == AlarmAction.Activate;
@@ -156,7 +156,8 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         return read.Problem is { } refused ? throw EtcdErrors.Of(refused) : read.View!.Limits.IsReadOnly;
     }
 
-    /// <summary>The store size shown to any caller. With authentication enabled, the size is rounded up to whole MiB to hide the lengths of values.</summary>
+    /// <summary>The store's size, in a form that is safe to show to any caller. With authentication enabled, the size is rounded up to whole MiB to hide the
+    /// lengths of values.</summary>
     private long PublicSize() => node.View is not { } view ? 0
         : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
 }

@@ -6,7 +6,8 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Maps each method of etcd's API to a gRPC endpoint and to JSON gateway endpoints. These endpoints share a handler and a policy.</summary>
+/// <summary>Maps each method of etcd's API to a gRPC endpoint and to JSON gateway endpoints. All endpoints of one method share a handler and a
+/// policy.</summary>
 internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway gateway, MessageMemoryLimiter memory, IErrorFormat errors)
     : IServiceMethodProvider<EtcdMethodMapper>
 {
@@ -22,8 +23,8 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
 
     /// <summary>Adds a method with one request and one response.</summary>
     /// <param name="jsonPaths">The method's paths in the JSON gateway, without the version prefix.</param>
-    /// <remarks>A unary method is mapped as a stream of one message. A one-message stream has the same wire format as a unary call, but lets the handler wait
-    /// for the client to read.</remarks>
+    /// <remarks>A unary method is mapped as a stream of one message. On the wire, a one-message stream is identical to a unary call. With a stream, the handler
+    /// can wait until the client has read the response.</remarks>
     public EtcdMethod Unary<TRequest, TResponse>(
         Method<TRequest, TResponse> method, RequiredPermission permission, Func<EtcdCall, TRequest, Task<TResponse>> handler, params string[] jsonPaths)
         where TRequest : class, new()

@@ -7,11 +7,11 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>Transactions: etcd's method <c>Txn</c>.</summary>
 internal sealed class EtcdTxnService(NodeService node, KvService store, MessageMemoryLimiter memory)
 {
-    /// <summary>The maximum number of bytes added to each comparison or operation when the request is encoded as a command.</summary>
+    /// <summary>The maximum overhead per comparison or operation, in bytes, when a transaction is encoded as a command.</summary>
     private const int PartOverheadBytes = 64;
 
-    /// <summary>A mirror's transaction may exceed the size limit by 1/64 of the memory budget. Executing a transaction takes about ten times its size in
-    /// memory.</summary>
+    /// <summary>A transaction from <c>kvctl mirror</c> may exceed the size limit by 1/64 of the memory budget. Executing a transaction takes about ten times
+    /// its size in memory.</summary>
     private const int MirrorShare = 64;
 
     /// <summary>Executes a transaction.</summary>
@@ -21,7 +21,8 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
         using IDisposable? permit = call.Http is { } http ? memory.HoldParts(http, parts) : null;
         KvTransaction transaction = ToTransaction(request);
 
-        // A mirror needs a higher limit: it adds a checkpoint to transactions that may already be at the limit, and it resyncs in a single transaction.
+        // Transactions from kvctl mirror get a higher size limit. The mirror adds a checkpoint key to transactions that may already be at the limit. The mirror
+        // also performs a whole resync in a single transaction.
         bool isMirrored = request.Compare is [var guard] && MirrorKeys.Contains(guard.Key.Span);
         int mirrorBytes = isMirrored ? (int)Math.Min(node.Budget.TotalBytes / MirrorShare, HardLimits.MaxValueBytes) : 0;
         int uncountedBytes = (parts * PartOverheadBytes) + mirrorBytes;
@@ -126,7 +127,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
                 { RequestRange: not null }
                     => new ResponseOp { ResponseRange = new() { Header = header, Kvs = ItemsOf(part), Count = part.Deleted, More = part.Version != 0 } },
 
-                // Puts without a previous value share one response object, so the serializer measures that object only once.
+                // Consecutive puts that return no previous value share one response object, so the serializer computes the size only once.
                 { RequestPut: not null } when part.Previous is null && responses is [.., { ResponsePut: { PrevKv: null } put } same] && put.Header == header
                     => same,
                 { RequestPut: not null } => new ResponseOp { ResponsePut = new PutResponse { Header = header, PrevKv = part.Previous.ToMessage() } },

@@ -69,8 +69,8 @@ internal static class EtcdTxnValidator
     private static int KindsOf(RequestOp operation) => (operation.RequestRange is null ? 0 : 1) + (operation.RequestPut is null ? 0 : 1)
         + (operation.RequestDeleteRange is null ? 0 : 1) + (operation.RequestTxn is null ? 0 : 1);
 
-    /// <summary>Checks that a branch does not put a key twice, or both put and delete a key. Like etcd, the check ignores open-ended range deletes. The check
-    /// also allows a put in one nested transaction followed by a delete in a later nested transaction.</summary>
+    /// <summary>Checks that a branch does not put a key twice, or both put and delete a key. Like etcd, the check ignores open-ended range deletes. A nested
+    /// transaction is allowed to delete a key that an earlier nested transaction put.</summary>
     /// <returns>The keys that the branch may put, and the ranges that it may delete.</returns>
     private static (SortedSet<ReadOnlyMemory<byte>> Puts, List<KeyRange> Deletes) CheckConflicts(List<RequestOp>? branch)
     {

@@ -24,9 +24,9 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     /// <summary>The key range that holds the waiters of the named queue.</summary>
     public static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
 
-    /// <summary>Adds an idempotency key that is derived from the queue key. Calls with the same name and lease share one queue key, so one call may try to
-    /// delete it (<see cref="TryLeaveAsync"/>) while another pins it (<see cref="PinAsync"/>). The delete and the pin use the same idempotency key, so the
-    /// store applies only the one that arrives first.</summary>
+    /// <summary>Adds an idempotency key that is derived from the caller's key in the queue. Calls with the same lock name and lease share one key in the queue.
+    /// One call may try to delete the shared key (<see cref="TryLeaveAsync"/>) while another call tries to protect it (<see cref="PinAsync"/>). Both writes use
+    /// the same idempotency key, so the store applies only the write that arrives first.</summary>
     private static ServiceCallContext Idempotent(EtcdCall call, KeyValue own) => call.Service with
     {
         Caller = Caller.Cluster,
@@ -35,7 +35,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
 
     /// <summary>Joins a queue, and waits until the caller is first.</summary>
     /// <param name="value">The value to store in the caller's key; null to keep the value of an existing key.</param>
-    /// <returns>The caller's key, and the response header of the transaction that joined the queue.</returns>
+    /// <returns>The caller's key, and the response header of the transaction that added the caller to the queue.</returns>
     public async Task<(KeyValue Own, ResponseHeader Entered)> EnterAsync(EtcdCall call, ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte>? value)
     {
         if (lease == 0)
@@ -68,7 +68,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
                     return (own, entered.Header!);
                 }
 
-                // Calls with the same lease share this key. Pin the key, so that another call's cleanup cannot delete it while this call holds the lock.
+                // Calls with the same lease share one key in the queue. Protect the shared key, so that a failed call cannot delete it while this call holds
+                // the lock.
                 bool hasAnotherLeft = await PinAsync(call, own);
                 if (isOldest && await WaitForTurnAsync(call, Under(name), own))
                 {
@@ -92,7 +93,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         }
     }
 
-    /// <summary>Waits until a key is the oldest in its queue. Only the key and its predecessor are watched, so an unlock wakes one caller.</summary>
+    /// <summary>Waits until a key is the oldest in its queue. Each waiter watches only its own key and the key just ahead in the queue, so an unlock wakes only
+    /// one waiter.</summary>
     /// <returns>False if the key is gone.</returns>
     private async Task<bool> WaitForTurnAsync(EtcdCall call, KeyRange queue, KeyValue own)
     {
@@ -128,7 +130,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         }
     }
 
-    /// <summary>Retries leaving the queue in the background after a call has failed.</summary>
+    /// <summary>Keeps trying, in the background, to remove a failed call's key from the queue.</summary>
     private async Task RetryLeaveAsync(Func<Task<bool>> leave)
     {
         for (int i = 0; i < MaxLeaveRetries && !node.Stopping.IsCancellationRequested; i++)
@@ -141,15 +143,15 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         }
     }
 
-    /// <summary>Protects a shared queue key from deletion by calls that fail later.</summary>
+    /// <summary>Protects a key that several calls share, so that a call that fails later cannot delete the key.</summary>
     /// <returns>True if a failed call has already tried to delete the key.</returns>
     private async Task<bool> PinAsync(EtcdCall call, KeyValue own) =>
         (await store.WriteAsync(Idempotent(call, own), new KvTransaction([], new KvOperations(), new KvOperations()))).Problem is { } refused
         && (refused.Type == ProblemType.KeyReused ? true : throw EtcdErrors.Of(refused));
 
-    /// <summary>Deletes a failed call's key, unless the key is pinned.</summary>
-    /// <param name="isCreator">False if an earlier call created the key. An earlier call's key is not deleted while it is first in the queue, because that call
-    /// may hold the lock.</param>
+    /// <summary>Deletes a failed call's key, unless another call has protected the key with <see cref="PinAsync"/>.</summary>
+    /// <param name="isCreator">False if an earlier call created the key. A key created by an earlier call is kept if it is first in the queue, because the
+    /// earlier call may hold the lock.</param>
     /// <returns>False if the cluster did not respond.</returns>
     private async Task<bool> TryLeaveAsync(ServiceCallContext once, KeyRange queue, KeyValue own, bool isCreator)
     {
@@ -161,15 +163,15 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         ChangeOutcome left = await store.WriteAsync(once, new KvTransaction([isSame], isCreator ? delete : unlessOldest, new KvOperations()));
         if (left.Result.Status == KvStatus.TooManyKeys)
         {
-            // The store cannot record another idempotency key. Retry without an idempotency key, but do not delete the first key in the queue, whose owner
-            // holds the lock.
+            // The store has reached its limit on idempotency keys, so retry the delete without one. Skip the delete if the key is first in the queue, because
+            // the key's owner then holds the lock.
             await store.WriteAsync(once with { Guard = null }, new KvTransaction([isSame], unlessOldest, new KvOperations()));
         }
 
         return left.Problem is null || left.Problem.Type == ProblemType.KeyReused;
     }
 
-    /// <summary>Applies an operation if the leader's key still exists.</summary>
+    /// <summary>Applies an operation only if the key of the election's leader still exists.</summary>
     /// <returns>Null if the leader's key is gone.</returns>
     public async Task<HeaderResponse?> IfLeaderAsync(EtcdCall call, LeaderKey leader, RequestOp then)
     {
@@ -194,7 +196,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         }
     }
 
-    /// <summary>Streams the changes after a revision. A deleted key has version 0. The sequence ends if history has been compacted.</summary>
+    /// <summary>Streams the changes after a revision. A deleted key has version 0. The stream ends if the next changes have been compacted.</summary>
     public async IAsyncEnumerable<KeyValue> ChangesAsync(EtcdCall call, WatchQuery query, long afterRevision)
     {
         (WatchStream? stream, Problem? problem) = await watches.WatchAsync(call.Service, query, afterRevision);

@@ -84,8 +84,8 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         return body.WrittenMemory;
     }
 
-    /// <summary>Writes a response only as fast as the client reads. A transaction's operations and <see cref="DeferredKeyValueList"/> are written
-    /// last.</summary>
+    /// <summary>Writes a response only as fast as the client reads. A list that may be long (a transaction's results, or a <see cref="DeferredKeyValueList"/>)
+    /// is written as the last JSON field.</summary>
     private static async Task WriteLongAsync<T>(HttpResponse http, T response)
     {
         if (response is TxnResponse { Responses: [_, ..] operations } transaction)
@@ -124,7 +124,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         }
     }
 
-    /// <param name="head">A JSON object with at least one field. The elements are appended to this object as its last field.</param>
+    /// <param name="head">A JSON object with at least one field. The list is added to the JSON object as its last field.</param>
     private static async Task WriteListAsync<T>(HttpResponse http, ReadOnlyMemory<byte> head, string name, IEnumerable<T> elements, Func<T, Task> write)
     {
         http.BodyWriter.Write(head.Span[..^1]);
@@ -143,7 +143,8 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
     }
 
     /// <summary>Reads the body. An empty body is a request without fields.</summary>
-    /// <returns>The messages (at least one), or an error. The messages and the error are both null if this method has already written an error.</returns>
+    /// <returns>The messages (at least one), or an error. If this method has already written an error response, it returns neither messages nor an
+    /// error.</returns>
     private async ValueTask<(List<T>? Messages, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request, int maxCount)
         where T : new()
     {

@@ -10,7 +10,8 @@ namespace RaftStore.Server.Api.Etcd;
 /// are decoded, and long responses that the client has not read yet.</summary>
 internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 {
-    /// <summary>Messages shorter than this are not charged. The total size of uncharged messages is bounded by the limit on concurrent calls.</summary>
+    /// <summary>Messages shorter than this do not count against the memory budget. Short messages cannot use much memory in total, because the number of
+    /// concurrent calls is limited.</summary>
     public const int FreeBytes = 4 << 10;
 
     /// <summary>gRPC clients accept only messages below 2 GiB.</summary>
@@ -41,7 +42,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     /// <summary>The memory needed to send items in chunks, in bytes.</summary>
     public static long BytesForChunks(int longestItemBytes) => (2L * longestItemBytes) + (4 * ResponseMemoryLimiter.ChunkBytes);
 
-    /// <summary>Charges a gRPC request to the budget while it arrives.</summary>
+    /// <summary>Counts the bytes of a gRPC request against the memory budget as they arrive.</summary>
     /// <param name="isPublic">True if the request may be unauthenticated. Unauthenticated requests must be short and arrive quickly, so that they
     /// cannot exhaust the memory budget.</param>
     public void LimitRequest(HttpContext context, bool isPublic = false)
@@ -75,8 +76,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
         static bool HasLists(Type type) => type == typeof(WatchRequest) || type == typeof(MemberAddRequest) || type == typeof(MemberUpdateRequest);
     }
 
-    /// <summary>Like <see cref="LimitDecoding"/>, for a body of the JSON gateway. Counting opening braces counts the objects, because keys and values are in
-    /// base64 and contain no braces.</summary>
+    /// <summary>Rejects a JSON request whose decoded objects would exceed the memory budget, as <see cref="LimitDecoding"/> does for gRPC. Counting opening
+    /// braces counts the objects, because keys and values are in base64 and contain no braces.</summary>
     /// <returns>Null, or the error to respond with.</returns>
     public Problem? CheckDecoding(ReadOnlySpan<byte> json) => (long)json.Count((byte)'{') * PartBytes > budget.Requests.MaxPermitBytes ? TooManyParts : null;
 
@@ -117,13 +118,13 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
         ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
 
-    /// <summary>Charges memory per connection, so that one connection cannot starve the others. A very large reservation is charged to the request instead of
-    /// the connection. Only one request at a time may hold very large reservations.</summary>
+    /// <summary>Charges memory per connection, so that one connection cannot starve the others. A reservation above a quarter of the capacity is charged to the
+    /// request instead of the connection. Only one request at a time may hold a reservation of that size.</summary>
     private static MemoryLimiter.Permit Acquire(MemoryLimiter memory, HttpContext context, long bytes) =>
         memory.TryAcquire(bytes > memory.CapacityBytes / 4 ? context : ResponseMemoryLimiter.OwnerOf(context), bytes)
         ?? throw EtcdErrors.TooManyRequests(NoMemory);
 
-    /// <summary>True if the call changed the store. After a write, any error must tell the client that the write was applied.</summary>
+    /// <summary>True if the call changed the store. If an error occurs after a write, the error message must say that the write was still applied.</summary>
     private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
         || (response is TxnResponse { Responses: { } parts }
             && parts.Exists(part => part.ResponsePut is not null || part.ResponseDeleteRange is not null || HasWritten(part.ResponseTxn)));
@@ -152,7 +153,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     }
 
     /// <summary>A request body that charges its buffered bytes to the budget.</summary>
-    /// <param name="publicDeadline">The deadline of a request that may be unauthenticated; null for other requests.</param>
+    /// <param name="publicDeadline">The deadline for receiving the body if the caller may be unauthenticated; otherwise null.</param>
     private sealed class MeteredRequestBody(MemoryLimiter memory, HttpContext context, PipeReader body, CancellationTokenSource? publicDeadline)
         : PipeReader, IRequestBodyPipeFeature, IDisposable
     {

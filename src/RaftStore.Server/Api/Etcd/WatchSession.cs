@@ -17,13 +17,13 @@ internal sealed class WatchSession(
     /// <summary>The watch id in responses that concern either no watch or all watches.</summary>
     private const long NoWatch = -1;
 
-    /// <summary>The memory limit for past changes in one response, in bytes. A single revision may exceed the limit.</summary>
+    /// <summary>The memory limit for past changes in one response, in bytes. A response with only one revision may exceed the limit.</summary>
     private const long MaxHistoryBytes = 32 << 20;
 
     /// <summary>How long a new watch waits for this node to catch up, in milliseconds.</summary>
     private const int ConfirmTimeoutMs = 2000;
 
-    /// <summary>The maximum number of compacted watch ids to remember. Some clients never cancel a compacted watch.</summary>
+    /// <summary>The maximum number of ids to remember for watches that a compaction has ended. Some clients never cancel a compacted watch.</summary>
     private const int MaxCompacted = 10_000;
 
     /// <summary>How long the stream of an unauthenticated client stays open. An unauthenticated client cannot create watches.</summary>
@@ -174,7 +174,8 @@ internal sealed class WatchSession(
     private static string ReasonOf(RpcException error) => $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
 
     /// <summary>Assigns a watch its id, confirms it to the client, and starts sending its events.</summary>
-    /// <param name="stream">Null if the start revision has been compacted. If this method throws, the caller still owns the stream.</param>
+    /// <param name="stream">The source of the watch's events; null if the watch's start revision has been compacted. If this method throws, the caller still
+    /// owns the stream.</param>
     private async Task AddAsync(WatchCreateRequest request, WatchStream? stream)
     {
         await _sendLock.WaitAsync(_end.Token);
@@ -198,7 +199,7 @@ internal sealed class WatchSession(
                 return;
             }
 
-            // Clients expect to receive all missed changes in one response.
+            // When a watch starts at a past revision, etcd's clients expect all the past changes in one response.
             stream.PieceBytes = MaxHistoryBytes;
             stream.NeedsLeader = false;
             stream.MemoryOwner = _memoryOwner;
@@ -275,7 +276,7 @@ internal sealed class WatchSession(
         }
         catch (Exception failure)
         {
-            // End the stream, so that the client does not assume that its keys have not changed.
+            // End the stream, or the client would mistake the lack of events for a lack of changes.
             _failure = ExceptionDispatchInfo.Capture(failure);
             await _end.CancelAsync();
         }
@@ -288,12 +289,12 @@ internal sealed class WatchSession(
     /// <summary>Sends a progress notification. All watches of the stream have sent every change up to the notification's revision.</summary>
     private async Task SendProgressAsync()
     {
-        // Back off, because a watch may begin at a revision far in the future.
+        // Poll with exponential backoff, because a watch that starts at a future revision can delay the notification for a long time.
         TimeSpan pause = ProgressDelay;
         for (bool isSent = false; !isSent; pause = pause < MaxProgressDelay ? pause * 2 : pause)
         {
             await Task.Delay(pause, _end.Token);
-            // The client may know of writes that this node has not applied yet.
+            // Get the revision from a linearizable read, because the client may know of writes that this node has not applied yet.
             if ((await store.ReadAsync(call.Service, default)).View is not { Revision: var revision })
             {
                 continue;

@@ -19,7 +19,7 @@ internal sealed class ClusterEndpoints(
     NodeService host, ServerSettings settings, CommonHeaders common, MemoryUsageService memoryUse, BodyReader bodies, ClientConnections connections,
     FairQueuing fairness, BackupScheduler? backups = null)
 {
-    /// <summary>The number of clients in the status's <c>queued</c>.</summary>
+    /// <summary>The maximum number of clients listed in the <c>queued</c> field of the status response.</summary>
     private const int MaxQueuedClients = 5;
 
     private readonly long _startedMs = Environment.TickCount64;

@@ -7,7 +7,7 @@ namespace RaftStore.Server.Api.Http;
 /// ignored, because a failed probe causes a restart of the node.</summary>
 internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, ServerSettings settings)
 {
-    /// <summary>The node is not ready if it needs longer than this to confirm a read. The value is small because probes have short timeouts.</summary>
+    /// <summary>The node is not ready if it needs longer than this to confirm a read. The limit is short because health probes time out quickly.</summary>
     private const int ConfirmTimeoutMs = 1000;
 
     /// <summary>A named health check.</summary>
@@ -17,7 +17,8 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
     /// <summary>Maps each probe, and a subpath for each of its checks.</summary>
     public void Map(IEndpointRouteBuilder routes)
     {
-        // Liveness only means that the server responds. A failed node exits by itself, and a restart would not help a node that is loading or waiting.
+        // Liveness only means that the server responds. Liveness needs no other check: a failed node exits by itself, and restarting a node that is loading or
+        // waiting would not help.
         HealthCheck[] live = [new("serializable_read", () => default)];
         HealthCheck[] ready =
         [
@@ -27,7 +28,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
             new("linearizable_read", CheckReadAsync),
         ];
 
-        // This check is not part of /readyz itself: a learner serves our own API, so it counts as ready.
+        // The non_learner check runs only at its own subpath of /readyz. A learner counts as ready, because it serves RaftStore's HTTP API.
         HealthCheck voter = new("non_learner", () => new(node.Members?.IsLearner(node.Id) == false ? null : "this node has no vote"));
         MapProbe(routes, "livez", live, live);
         MapProbe(routes, "readyz", ready, [.. ready, voter]);

@@ -180,7 +180,7 @@ internal static class HttpEndpoints
         routes.MapPost("/v1/cluster/finalize", routes.Create<UpgradeEndpoint>().FinalizeAsync).RequireNodeState(RequiredNodeState.Serving)
             .Describe<FinalizeUpgradeRequest, FinalizeUpgradeResponse>("Finalize a rolling upgrade");
 
-        // Callers with the Members permission are not rate-limited here, because they must list the members in order to change them.
+        // Callers with the Members permission can read the status without a rate limit, because changing the members requires listing them first.
         ClusterEndpoints cluster = routes.Create<ClusterEndpoints>();
         RouteGroupBuilder status = routes.MapGroup("").RequirePermission(RequiredPermission.Authenticated)
             .WithPolicy(policy => policy with { RateLimitExemption = RequiredPermission.Members });

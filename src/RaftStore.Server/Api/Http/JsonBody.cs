@@ -56,7 +56,7 @@ internal static class JsonBody
 
     /// <summary>Writes a whole response, with the common headers.</summary>
     /// <param name="revision">The store's revision that the response refers to; null for this node's latest revision.</param>
-    /// <returns>Always null, so that a handler can return the result directly.</returns>
+    /// <returns>Always null (no error), so that a handler can end by returning this method's result.</returns>
     public static Problem? WriteJson<T>(this CommonHeaders common, HttpResponse response, T body, long? revision = null)
     {
         if (revision is { } known)
@@ -99,7 +99,7 @@ internal static class JsonBody
             Converters = { new UndecodedBytesConverter(), new UtcTimeConverter() },
             TypeInfoResolver = ApiJson.Default.WithAddedModifier(static type =>
             {
-                // Write "replaces" only for learners, and include it even if it is null.
+                // Write the "replaces" field for every learner, even if the value is null, and omit the field for other members.
                 if (type.Type == typeof(ClusterMember))
                 {
                     type.Properties.Single(field => field.Name == "replaces").ShouldSerialize = static (member, _) => ((ClusterMember)member).Role == "learner";

@@ -7,7 +7,7 @@ namespace RaftStore.Server.Api.Http;
 /// <summary>Writes items as JSON.</summary>
 internal static class KvItemJsonWriter
 {
-    /// <summary>Values up to this size are written at once. Longer values are sent in slices.</summary>
+    /// <summary>Values up to this size are written in one piece, and longer values in several pieces.</summary>
     private const int ShortValueBytes = 32 << 10;
 
     /// <summary>Writes one item.</summary>

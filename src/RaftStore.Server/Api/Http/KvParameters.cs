@@ -98,7 +98,7 @@ internal static class KvParameterNames
 
     /// <summary>Finds a parameter by name.</summary>
     /// <param name="isBase64">True if the name is a base64 variant, such as <c>key64</c>.</param>
-    /// <returns><see cref="KvParameters.None"/> if there is no such parameter.</returns>
+    /// <returns>The parameter, or <see cref="KvParameters.None"/> if the name is unknown.</returns>
     public static KvParameters Find(ReadOnlySpan<char> name, out bool isBase64)
     {
         isBase64 = name is "key64" or "prefix64" or "start64" or "end64";

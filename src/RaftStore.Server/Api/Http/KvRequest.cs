@@ -40,10 +40,10 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
     /// <summary><c>end</c>, or null.</summary>
     public byte[]? End { get; set; }
 
-    /// <summary><c>limit</c>; 0 if not given.</summary>
+    /// <summary>The <c>limit</c> parameter; 0 if not given.</summary>
     public int Limit { get; set; }
 
-    /// <summary><c>cursor</c>, or null.</summary>
+    /// <summary>The <c>cursor</c> parameter; null if not given.</summary>
     public string? Cursor { get; set; }
 
     /// <summary><c>reverse</c>.</summary>
@@ -61,34 +61,34 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
     /// <summary><c>consistency=stale</c>.</summary>
     public bool Stale { get; set; }
 
-    /// <summary><c>min_revision</c>: the read waits until this node has reached this revision; 0 if not given.</summary>
+    /// <summary>The <c>min_revision</c> parameter; 0 if not given. The read waits until this node has reached the minimum revision.</summary>
     public long MinRevision { get; set; }
 
-    /// <summary><c>revision</c>; null to read the latest.</summary>
+    /// <summary>The <c>revision</c> parameter; null to read the latest revision.</summary>
     public long? Revision { get; set; }
 
-    /// <summary><c>max_staleness</c> in milliseconds; null if not given.</summary>
+    /// <summary>The <c>max_staleness</c> parameter, in milliseconds; null if not given.</summary>
     public long? MaxStalenessMs { get; set; }
 
     /// <summary><c>prev</c>.</summary>
     public bool WantsPrevious { get; set; }
 
-    /// <summary><c>ttl</c> or <c>lease</c>: the key's lease.</summary>
+    /// <summary>The key's lease, from the <c>ttl</c> or <c>lease</c> parameter.</summary>
     public LeaseBinding Lease { get; set; }
 
-    /// <summary><c>from_revision</c>; null if not given.</summary>
+    /// <summary>The <c>from_revision</c> parameter; null if not given.</summary>
     public long? FromRevision { get; set; }
 
-    /// <summary><c>filter</c>: <c>put</c> or <c>delete</c>; null for both.</summary>
+    /// <summary>The <c>filter</c> parameter, which is <c>put</c> or <c>delete</c>; null for both kinds of change.</summary>
     public string? Filter { get; set; }
 
-    /// <summary><c>progress</c> in milliseconds; null if not given.</summary>
+    /// <summary>The <c>progress</c> parameter, in milliseconds; null if not given.</summary>
     public long? ProgressMs { get; set; }
 
-    /// <summary>How recent a read must be, and which revision it reads.</summary>
+    /// <summary>The read's freshness requirements and requested revision.</summary>
     public ReadConstraints Constraints => new(Stale, MinRevision, MaxStalenessMs, Revision);
 
-    /// <summary>The value of a put. The buffer has free space in front of the value for the rest of the command.</summary>
+    /// <summary>The value of a put. The buffer leaves free space before the value, so that the put command can be encoded in place.</summary>
     public BodyBuffer Value => body;
 
     /// <summary>The range, for a request without a key.</summary>
@@ -107,7 +107,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
         return _key;
     }
 
-    /// <summary>Sets the length of the key in the buffer.</summary>
+    /// <summary>Records the length of the key that was decoded into the key buffer.</summary>
     public void SetKeyLength(int length) => _keyLength = length;
 
     /// <summary>Clears the request and returns it to its pool.</summary>

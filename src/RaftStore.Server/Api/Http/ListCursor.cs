@@ -85,7 +85,8 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
                 "The cursor belongs to another query. Keep bounds, reverse and keys_only as they were, or start again without it.");
     }
 
-    /// <summary>Returns this cursor with its last key restored to full length. A key that was shortened for the URL is looked up in the store.</summary>
+    /// <summary>Returns this cursor with its last key restored to full length. If the key was shortened to fit into a URL, the full key is looked up in the
+    /// store.</summary>
     /// <param name="range">The key range being listed.</param>
     public ListCursor Resolve(KvReader reader, KeyRange range)
     {

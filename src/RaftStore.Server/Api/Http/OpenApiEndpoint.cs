@@ -195,8 +195,9 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
 
 /// <summary>Endpoint metadata for the OpenAPI document.</summary>
 /// <param name="Parameters">The names of the endpoint's query parameters and headers, separated by spaces.</param>
-/// <param name="Request">A type of <see cref="ApiJson"/>, <see cref="Stream"/> for raw bytes, or null for no body.</param>
-/// <param name="Response">A type of <see cref="ApiJson"/>, or <see cref="Stream"/> for raw bytes.</param>
+/// <param name="Request">The type of the request body: a type registered in <see cref="ApiJson"/>, <see cref="Stream"/> for raw bytes, or null for no
+/// body.</param>
+/// <param name="Response">The type of the response body: a type registered in <see cref="ApiJson"/>, or <see cref="Stream"/> for raw bytes.</param>
 /// <param name="HasRawResponse">True if the response is raw bytes, always or by default.</param>
 internal sealed record OperationDescription(string Summary, string Parameters, Type? Request, Type Response, string MediaType, bool HasRawResponse);
 
@@ -204,7 +205,7 @@ internal sealed record OperationDescription(string Summary, string Parameters, T
 internal static class OperationDescriptionExtensions
 {
     /// <summary>Describes an operation without a request body.</summary>
-    /// <param name="mediaType">The media type in which <typeparamref name="TResponse"/> is returned.</param>
+    /// <param name="mediaType">The media type of the response body.</param>
     public static void Describe<TResponse>(
         this IEndpointConventionBuilder endpoint, string summary, string parameters = "", string mediaType = MediaTypes.Json, bool isRawByDefault = false) =>
         endpoint.WithMetadata(

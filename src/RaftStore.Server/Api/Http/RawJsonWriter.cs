@@ -79,7 +79,7 @@ internal static class RawJsonWriter
         return true;
     }
 
-    /// <summary>Finds where to split valid UTF-8 without cutting a character in two. The result is at most <paramref name="length"/>.</summary>
+    /// <summary>Finds where to split valid UTF-8 without cutting a character in two. The returned offset never exceeds <paramref name="length"/>.</summary>
     private static int WholeRunes(ReadOnlySpan<byte> utf8, int length)
     {
         if (length == utf8.Length)

@@ -11,7 +11,7 @@ internal readonly record struct ReadQuery(bool IsStale, bool WantsKeys, bool Utf
 {
     /// <summary>Parses a query.</summary>
     /// <param name="showsKeys">True if the response can include keys, for example the keys attached to a lease.</param>
-    /// <param name="hasList">True if the response has a list that <c>limit</c> can shorten.</param>
+    /// <param name="hasList">True if the response contains a list, so the <c>limit</c> parameter is allowed.</param>
     /// <returns>The error, or null.</returns>
     public static Problem? Parse(RequestTarget target, bool showsKeys, out ReadQuery parsed, bool hasList = false)
     {

@@ -48,8 +48,8 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Bolt
 
     private void Add(BoltPageElement element)
     {
-        // bbolt crashes when it deletes a key under a branch that has only one child. Move one child to the next page, so that the next page has at least two
-        // children.
+        // bbolt crashes when it deletes a key under a branch that has only one child. Carry the last child of a full branch page over to the next page, so that
+        // no branch page has only one child.
         int count = content == BoltElementKind.Pages ? _elements.Count - 1 : _elements.Count;
         if (count > 0 && _bytes + element.Bytes > BoltPageWriter.BodyBytes)
         {

@@ -8,7 +8,8 @@ namespace RaftStore.Server.Api.Http.Dashboard;
 /// <summary><c>/ui/</c>: the dashboard's files, which are embedded in this assembly. The files contain no stored data, so anybody may read them.</summary>
 internal sealed class DashboardFiles(CommonHeaders common)
 {
-    /// <summary>Allows only this node's own files and API. The Trusted Types directives stop scripts from inserting strings as HTML.</summary>
+    /// <summary>The content security policy, which lets the dashboard use only this node's files and API. The Trusted Types directives stop scripts from
+    /// inserting strings as HTML.</summary>
     internal const string ContentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
         + "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
 

@@ -8,8 +8,9 @@ namespace RaftStore.Server.Api.Http.Dashboard;
 
 /// <summary><c>/ui/proxy/MEMBER/PATH</c>: forwards a request about one member to that member's client URL, so that the browser needs to reach only one node.
 /// Fault injection does not apply to proxied requests. Thread-safe.</summary>
-/// <remarks>The proxy has no permissions of its own. The caller's <c>Authorization</c> header is forwarded to the member. The proxy presents this node's peer
-/// certificate only if the client port requires a certificate. The member grants no permissions for the peer certificate.</remarks>
+/// <remarks>A proxied request has only the caller's permissions. The caller's <c>Authorization</c> header is forwarded to the member. The proxy presents this
+/// node's peer certificate only if the client port requires a certificate. The peer certificate gives the request no permissions on the target
+/// member.</remarks>
 internal sealed class MemberProxy(NodeService node, Authorizer permissions, BodyReader bodies, CommonHeaders common, ServerSettings settings) : IDisposable
 {
     private const string Prefix = "/ui/proxy/";
@@ -49,7 +50,8 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
             return Unreachable($"{member.Name} has not published a usable client URL. Check its --advertise.");
         }
 
-        // A client certificate cannot be forwarded. Fail here with a clear error, because the target member would only report missing credentials.
+        // A client certificate cannot be forwarded. Return an error that explains this limitation, because the target member would only report missing
+        // credentials.
         string? credentials = context.Request.Headers.Authorization is [{ Length: > 0 } given] ? given : null;
         if (credentials is null && settings.Tls is not null && (permissions.Rules is not { IsEnabled: false } || permissions.CheckCaughtUp() is not null))
         {

@@ -19,7 +19,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         (TransactionRequest body, Problem? invalid) = await bodies.ReadJsonAsync<TransactionRequest>(context, request, TransactionParser.Limits);
         KvTransaction transaction = null!;
 
-        // The response may be long, so check the slow-client limit before writing to the store.
+        // The response may be long, and a client with too many unread responses is refused. Check for unread responses before the transaction writes anything.
         if ((invalid ?? TransactionParser.Parse(body, out transaction) ?? SlowClientLimiter.Check(context)) is { } refusedBefore)
         {
             return refusedBefore;
@@ -58,7 +58,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
             problem = OutcomeMapper.Of(lost);
         }
 
-        // If the transaction may have written, an ordinary error would wrongly tell the client that nothing was written.
+        // An ordinary error tells the client that nothing was written, so return one only for a read-only transaction.
         return problem is null || onlyReads ? problem : OutcomeMapper.OfResult(outcome.Result.LimitTo(0));
     }
 }

@@ -47,8 +47,8 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
                 await stream.ReadAsync(messages, progress, host.Stopping);
                 if (messages.Count == 0 && stream.ResumeAt == 0 && stream.IsStalled)
                 {
-                    // This node receives no changes, so end the stream. Progress events would keep the client on this stalled node instead of letting it try
-                    // another.
+                    // End the stream, because this node has stopped receiving changes. If progress events continued, the client would stay on this stalled node
+                    // instead of trying another node.
                     break;
                 }
             }
@@ -59,7 +59,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
         }
         catch (AccessDeniedException)
         {
-            // The client gets the error when it reconnects.
+            // End the stream; the client gets the permission error when it reconnects.
         }
         finally
         {

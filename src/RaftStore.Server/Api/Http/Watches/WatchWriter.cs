@@ -20,7 +20,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
 
     private static readonly StreamPipeWriterOptions LeaveOpen = new(leaveOpen: true);
 
-    /// <summary>True from when the server has to wait for the client until the client has caught up.</summary>
+    /// <summary>Set when the server has to wait for the client to read, and cleared when the client has caught up.</summary>
     private bool _isSlow;
 
     /// <summary>Sends the messages that the watch has just read. If there are no messages, sends a progress event or reports that the watch has
