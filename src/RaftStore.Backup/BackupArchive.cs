@@ -297,7 +297,7 @@ public sealed class BackupArchive : IDisposable
         }
     }
 
-    /// <summary>Enumerates the files of changes whose names sort between the two bounds, in no particular order.</summary>
+    /// <summary>Enumerates the change files whose names sort between the two bounds, in no particular order.</summary>
     private IEnumerable<ArchiveFile> Changes(ClusterId cluster, string after, string before) =>
         _target.List(ArchiveFile.FolderOf(cluster, isFull: false), after, before).Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes))
             .OfType<ArchiveFile>().Where(file => file.After is not null);

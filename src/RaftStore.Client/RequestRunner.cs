@@ -283,9 +283,9 @@ internal sealed class RequestRunner : IAsyncDisposable
     private TimeSpan LimitOf(ClientCall call, RetrySchedule? retries)
     {
         ApiRequest request = call.Request;
-        TimeSpan patience = (ClientContext.Min(_context.Options.AttemptTimeout, request.AttemptTimeout) * (1 << Math.Min(retries?.Timeouts ?? 0, 10)))
+        TimeSpan timeout = (ClientContext.Min(_context.Options.AttemptTimeout, request.AttemptTimeout) * (1 << Math.Min(retries?.Timeouts ?? 0, 10)))
             + TimeSpan.FromSeconds(request.Body.Length / BodyBytesPerSecond) + request.Wait;
-        return call.MustNotRepeat ? call.Deadline : ClientContext.Min(_context.Now + patience, call.Deadline);
+        return call.MustNotRepeat ? call.Deadline : ClientContext.Min(_context.Now + timeout, call.Deadline);
     }
 
     /// <summary>Updates the node's circuit breaker. Cancelled calls also update the breaker, so that callers with short deadlines still trigger a

@@ -5,7 +5,7 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Faults;
 
 /// <summary>Delays the leader's links. While other faults are active, only the safety invariants are checked. Once the other faults have ended, a slow leader
-/// must also hand over leadership (ADR 33).</summary>
+/// must also transfer leadership (ADR 33).</summary>
 internal sealed class SlowLeaderFault(SimulatedWorld world)
 {
     private const long MinDelayUs = 100_000;

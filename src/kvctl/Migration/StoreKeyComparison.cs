@@ -13,15 +13,15 @@ internal static class StoreKeyComparison
         IAsyncEnumerable<KeyValue> left, IAsyncEnumerable<KeyValue> right, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await using IAsyncEnumerator<KeyValue> lefts = left.GetAsyncEnumerator(cancellationToken);
-        await using IAsyncEnumerator<KeyValue> rights = right.GetAsyncEnumerator(cancellationToken);
+        await using IAsyncEnumerator<KeyValue> others = right.GetAsyncEnumerator(cancellationToken);
         KeyValue? one = await NextAsync(lefts);
-        KeyValue? other = await NextAsync(rights);
+        KeyValue? other = await NextAsync(others);
         while (one is not null || other is not null)
         {
             int order = one is null ? 1 : other is null ? -1 : one.Key.Span.SequenceCompareTo(other.Key.Span);
             yield return new ComparedKey(order <= 0 ? one : null, order >= 0 ? other : null);
             one = order <= 0 ? await NextAsync(lefts) : one;
-            other = order >= 0 ? await NextAsync(rights) : other;
+            other = order >= 0 ? await NextAsync(others) : other;
         }
     }
 
