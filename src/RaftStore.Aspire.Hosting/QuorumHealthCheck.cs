@@ -8,7 +8,7 @@ namespace RaftStore.Aspire.Hosting;
 /// block Aspire's <c>WaitFor</c>.</summary>
 internal sealed class QuorumHealthCheck(RaftStoreResource cluster) : IHealthCheck
 {
-    /// <summary>The timeout limits the wait for a frozen node, but is long enough for an election.</summary>
+    /// <summary>The HTTP timeout is long enough to wait out an election, but keeps a frozen node from blocking the health check.</summary>
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(5) };
 
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)

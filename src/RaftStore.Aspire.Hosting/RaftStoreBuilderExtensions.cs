@@ -9,12 +9,12 @@ public static class RaftStoreBuilderExtensions
 {
     private static readonly string[] OwnFlags = ["name", "data", "listen", "advertise", "peer-listen", "peer-advertise", "cluster", "join", "discover"];
 
-    /// <summary>Runs a cluster as processes on this machine. Give it to a project with <c>WithReference</c>, and connect there with
-    /// <c>AddRaftStoreClient</c> and the same name. The data is kept between runs.</summary>
+    /// <summary>Runs a cluster as processes on this machine. To use the cluster from a project, pass the resource to <c>WithReference</c>. In the project, call
+    /// <c>AddRaftStoreClient</c> with the resource's name. The data is kept between runs.</summary>
     /// <remarks>Publishing deploys no nodes. For a published application, set the secret parameter <c>NAME-connection-string</c> to the connection string of
     /// your own cluster.</remarks>
     /// <param name="name">The name of the resource and of its connection string.</param>
-    /// <param name="nodeCount">The number of nodes: 1, 3 or 5. Each cluster size keeps separate data.</param>
+    /// <param name="nodeCount">The number of nodes: 1, 3 or 5. Clusters of different sizes use different data directories.</param>
     /// <param name="port">The first node's port for clients; the other nodes use the next ports. Null picks free ports.</param>
     /// <exception cref="ArgumentOutOfRangeException">The node count or the port is invalid.</exception>
     public static IResourceBuilder<RaftStoreResource> AddRaftStore(
@@ -84,7 +84,7 @@ public static class RaftStoreBuilderExtensions
     }
 
     /// <summary>Passes a <c>raftstore</c> command-line flag to every node. A node with an invalid flag exits, and its log names the flag.</summary>
-    /// <param name="name">The flag without the dashes, such as <c>request-timeout</c>.</param>
+    /// <param name="name">The flag's name without the leading dashes, such as <c>request-timeout</c>.</param>
     /// <param name="value">The flag's value; <c>true</c> to turn on a Boolean flag.</param>
     /// <exception cref="ArgumentException">The flag would override a node's name, directory or address.</exception>
     public static IResourceBuilder<RaftStoreResource> WithFlag(this IResourceBuilder<RaftStoreResource> builder, string name, string value)
@@ -101,7 +101,7 @@ public static class RaftStoreBuilderExtensions
     {
         IDistributedApplicationBuilder builder = cluster.ApplicationBuilder;
 
-        // Bypass Aspire's proxy. Through the proxy, a connection to a stopped node would time out instead of failing at once.
+        // Bypass Aspire's proxy. With Aspire's proxy in between, a connection to a stopped node would time out instead of failing at once.
         return builder.AddExecutable($"{cluster.Resource.Name}-{NodeName(index)}", "dotnet", builder.AppHostDirectory)
             .WithHttpEndpoint(port, name: RaftStoreResource.ClientEndpoint, isProxied: false)
             .WithEndpoint(name: RaftStoreResource.PeerEndpoint, scheme: "tcp", isProxied: false)

@@ -13,7 +13,7 @@ public sealed class RaftStoreResource : Resource, IResourceWithConnectionString
     {
     }
 
-    /// <summary>The processes of the nodes, named <c>NAME-n1</c>, <c>NAME-n2</c> and so on. Empty when the application is published.</summary>
+    /// <summary>The processes of the nodes, named <c>NAME-n1</c>, <c>NAME-n2</c> and so on. The list is empty in Aspire's publish mode.</summary>
     public IReadOnlyList<ExecutableResource> Nodes { get; internal set; } = [];
 
     /// <summary>The endpoints of all nodes. When the application is published, the connection string comes from the parameter

@@ -13,8 +13,8 @@ namespace RaftStore.Backup;
 /// Within a folder, the names sort by revision, then by time.
 /// </remarks>
 /// <param name="Revision">The last revision in the file.</param>
-/// <param name="Time">When the store had that revision: UTC, in whole milliseconds.</param>
-/// <param name="After">The revision before the first change; null for a full backup.</param>
+/// <param name="Time">The UTC time at which the store was at <paramref name="Revision"/>, in whole milliseconds.</param>
+/// <param name="After">The revision just before the file's first change; null for a full backup.</param>
 /// <param name="KeyId">Identifies the encryption key; null if the file is not encrypted.</param>
 public sealed partial record ArchiveFile(ClusterId Cluster, long Revision, DateTime Time, long? After, string? KeyId)
 {

@@ -7,9 +7,9 @@ using RaftStore.Raft.Protocol;
 namespace RaftStore.Backup;
 
 /// <summary>A store that was rebuilt from a backup and archived changes.</summary>
-/// <param name="Store">The state at the requested point. The caller owns it.</param>
+/// <param name="Store">The store as of the requested revision or time. The caller owns the store.</param>
 /// <param name="LastEntry">The id of the newest log entry recorded in the restored files.</param>
-/// <param name="IsNewest">True if the restore found no change after the requested point in the files that it read.</param>
+/// <param name="IsNewest">True if the files that were read contain no change newer than the restored state.</param>
 public sealed record RestoredStore(KvStore Store, EntryId LastEntry, bool IsNewest);
 
 /// <summary>The full backups and archived changes in a directory or in S3. Each cluster has its own folder, named after the cluster id.</summary>
@@ -23,7 +23,8 @@ public sealed class BackupArchive : IDisposable
     /// <summary>Sorts after all names.</summary>
     private const string LastName = "\uffff";
 
-    /// <summary>The maximum number of failed files to remember for deletion. If more files fail, pruning eventually deletes the forgotten ones.</summary>
+    /// <summary>The maximum number of failed uploads that are remembered so that their partial files can be deleted. Any other partial files stay until
+    /// <see cref="Prune"/> deletes them.</summary>
     private const int MaxFailedFiles = 1000;
 
     // Files whose write or check failed, and that may still exist.
@@ -82,20 +83,20 @@ public sealed class BackupArchive : IDisposable
     public IReadOnlyList<ClusterId> ListClusters() =>
         Use(() => _target.ListFolders().Order(StringComparer.Ordinal).Select(ParseCluster).OfType<ClusterId>().ToList());
 
-    /// <summary>All files of a cluster.</summary>
+    /// <summary>Lists all of a cluster's full backups and change files.</summary>
     public BackupCatalog List(ClusterId cluster) => new(cluster, ListBackups(cluster), List(cluster, isFull: false, after: ""));
 
     /// <summary>A cluster's full backups, verified or not, oldest first.</summary>
     public IReadOnlyList<ArchiveFile> ListBackups(ClusterId cluster) => List(cluster, isFull: true, after: "");
 
-    /// <summary>True if this archive has the file's key, or if neither the archive nor the file uses encryption.</summary>
+    /// <summary>True if this archive has the key to decrypt the file, or if neither the archive nor the file uses encryption.</summary>
     public bool CanRead(ArchiveFile file) => KeyError(file) is null;
 
     /// <summary>Returns the last revision that is archived without a gap, starting from the given revision. Archiving resumes at the returned
     /// revision.</summary>
-    /// <remarks>A listed file may be incomplete, because some S3 servers keep the beginning of an interrupted upload. This method reads the last change file,
-    /// and ignores it if it is damaged or encrypted with another key. Only the last file needs a check, because each earlier file was checked before archiving
-    /// continued after it.</remarks>
+    /// <remarks>A listed file may be incomplete, because some S3 servers keep the beginning of an interrupted upload. This method therefore checks the last
+    /// change file, and ignores that file if it is damaged or encrypted with another key. Earlier files need no check, because each one was checked before the
+    /// next was written.</remarks>
     public long Reach(ClusterId cluster, long revision, Action<int> progress) =>
         BackupCatalog.Follow(revision, List(cluster, isFull: false, ArchiveFile.FirstNameOf(revision))).Reverse()
             .FirstOrDefault(file => file.Revision > revision && IsIntact(file, progress))?.Revision ?? revision;
@@ -103,17 +104,17 @@ public sealed class BackupArchive : IDisposable
     /// <summary>Writes a file, reads it back and checks its checksums. A full backup that passes the check is marked as verified. A file that fails the check
     /// is deleted.</summary>
     /// <param name="file">The file to create; its key id must be <see cref="KeyId"/>.</param>
-    /// <param name="metadata">The last log entry and the cluster's members.</param>
+    /// <param name="metadata">The file's metadata: the id of the last log entry, and the cluster's members.</param>
     /// <param name="write">Writes the content: a snapshot of the store, or a list of changes.</param>
-    /// <param name="progress">Called while the file is read back.</param>
+    /// <param name="progress">Reports progress while the written file is read back for verification.</param>
     public void Write(ArchiveFile file, SnapshotMetadata metadata, Action<IBufferWriter<byte>> write, Action<int> progress) => Use(() =>
     {
         try
         {
             _target.Write(file.Path, _keys is null ? Encode : sink => _keys.Encrypt(file.Path, sink, Encode));
 
-            // The SHA-256 proves that the file holds the bytes that were written. Do not parse the content: that would build a second copy of the
-            // leases in memory.
+            // Checking the file's SHA-256 is enough to prove that it was stored correctly. Parsing the file as well would load a second copy of all leases into
+            // memory.
             Read(file, reader =>
             {
                 for (int bytes; (bytes = reader.ReadBlock().Length) > 0;)
@@ -126,8 +127,8 @@ public sealed class BackupArchive : IDisposable
         }
         catch (BackupException failure)
         {
-            // Some S3 servers keep the beginning of a failed upload. Delete the partial file now. After a timeout, postpone the deletion until the files are
-            // next listed.
+            // Some S3 servers keep the beginning of a failed upload. Delete the partial file now. If the upload timed out, delete the partial file later,
+            // during the next listing.
             _failed.Add(file);
             if (failure.InnerException is not OperationCanceledException)
             {
@@ -153,8 +154,8 @@ public sealed class BackupArchive : IDisposable
     });
 
     /// <summary>Deletes a cluster's old backups, and the changes that only those backups need. Ignores files not named like archive files.</summary>
-    /// <param name="verified">A backup that was just verified. Pruning never deletes this backup. If this backup no longer exists, pruning deletes
-    /// nothing.</param>
+    /// <param name="verified">The backup that the caller has just verified, which is always kept. If the verified backup no longer exists, nothing is
+    /// deleted.</param>
     /// <param name="keep">How many verified backups to keep; at least 1.</param>
     /// <param name="afterEach">Called after each deletion.</param>
     public void Prune(ArchiveFile verified, int keep, Action afterEach) => Use(() =>
@@ -219,13 +220,14 @@ public sealed class BackupArchive : IDisposable
             }
             catch (BackupException damage) when (damage.Error != BackupError.Unavailable && catalog.Replaces(file))
             {
-                // Some of the damaged file's changes may already be applied, so start again without that file.
+                // Restart the restore without the damaged file, because some of its changes may already have been applied.
                 store.Dispose();
                 return Restore(catalog with { Changes = [.. catalog.Changes.Where(other => other != file)] }, point, progress);
             }
         }
 
-        // No change after the requested time was found. If the archive has a gap after these files, the gap may hide changes from before the requested time.
+        // The restore ran out of files before it reached the requested time. If a gap in the archive follows, changes that belong in the restore may be
+        // missing.
         return point.Time is null || plan[^1].Revision == catalog.LastRevision
             ? new RestoredStore(store, last, IsNewest: true) : throw catalog.GapAfter(plan[^1].Revision);
     }
@@ -269,14 +271,14 @@ public sealed class BackupArchive : IDisposable
     {
         try
         {
-            // Keep a change file that is intact despite the failure. Another node may already have archived the changes that follow an intact file, so deleting
-            // it would leave a gap.
+            // Keep a change file if it is intact, even though its write reported a failure. Deleting an intact file could leave a gap, because another node may
+            // already have archived later changes.
             _failed.FindAll(file => !IsIntactChanges(file)).ForEach(file => _target.Delete(file.Path));
             _failed.Clear();
         }
         catch (Exception failure) when (failure is BackupException or IOException or UnauthorizedAccessException)
         {
-            // Ignore this error, because the caller reports the original write error. The deletion is retried when the files are next listed.
+            // Ignore this error, because the caller reports the original write error. The next listing tries again to delete the partial files.
             _failed.RemoveRange(0, Math.Max(0, _failed.Count - MaxFailedFiles));
         }
     }
@@ -313,7 +315,7 @@ public sealed class BackupArchive : IDisposable
             .Select(file => isFull && names.Contains(file.Name + ArchiveFile.VerifiedSuffix) ? file with { IsVerified = true } : file).ToList();
     });
 
-    /// <summary>With a key, an unencrypted file is refused: anybody who can write to the target could have forged it.</summary>
+    /// <summary>If the archive has an encryption key, it refuses unencrypted files, because anybody with write access to the target could forge them.</summary>
     private string? KeyError(ArchiveFile file) => (file.KeyId, _keys) switch
     {
         (null, not null) => "is not encrypted. If you trust it, leave out the key file",

@@ -10,15 +10,15 @@ public sealed record RestorePoint(long Revision = long.MaxValue, DateTime? Time 
 public sealed record RestorableRange(long FirstRevision, DateTime FirstTime, long LastRevision, DateTime LastTime);
 
 /// <summary>The files of one cluster in a target, oldest first.</summary>
-/// <remarks>Files of changes may overlap, because two nodes may write at the same time. All nodes have the same history, so overlapping files are harmless. A
-/// restore cannot continue past a gap between files.</remarks>
+/// <remarks>Files of changes may overlap, because two nodes may write at the same time. Overlapping files never conflict, because all nodes archive the same
+/// history. A restore cannot continue past a gap between files.</remarks>
 public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile> Backups, IReadOnlyList<ArchiveFile> Changes)
 {
     /// <summary>The newest revision in any file, whether or not it can be restored; 0 if there are no files.</summary>
     public long LastRevision => Backups.Concat(Changes).Select(file => file.Revision).DefaultIfEmpty().Max();
 
-    /// <summary>True if other files contain all of this file's changes. A redundant file may be unreadable (after an interrupted upload, for example) without
-    /// any loss of data. If a file records only changes to users or settings, any later file makes it redundant.</summary>
+    /// <summary>True if other files contain all of this file's changes. No data is lost if such a redundant file is unreadable, for example after an
+    /// interrupted upload. A file that changes only users or settings is redundant as soon as a later file exists.</summary>
     public bool Replaces(ArchiveFile file) => file.After is { } after && Follow(after, Changes.Where(other => other != file))
         .Any(other => other.Revision >= file.Revision && (after < file.Revision || other.Time >= file.Time));
 
@@ -39,8 +39,8 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
     }
 
     /// <summary>The files that a restore may need: one full backup, then change files.</summary>
-    /// <remarks>File names do not show when each change was made, so a restore to a given time plans to read all files up to the next gap in the
-    /// archive.</remarks>
+    /// <remarks>For a restore to a given time, the plan includes all files up to the next gap in the archive, because file names do not show when each change
+    /// was made.</remarks>
     /// <exception cref="BackupException">The restore point is before the oldest backup, or the requested revision is in a gap or was never
     /// archived.</exception>
     public IReadOnlyList<ArchiveFile> Plan(RestorePoint point)

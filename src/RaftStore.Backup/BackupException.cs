@@ -16,7 +16,7 @@ public enum BackupError
     Unavailable,
 }
 
-/// <summary>A backup cannot be written, read or restored. The message is for operators, and has no final period.</summary>
+/// <summary>A backup cannot be written, read or restored. The exception's message is written for operators, and does not end with a period.</summary>
 public sealed class BackupException(BackupError error, string message, Exception? inner = null) : Exception(message, inner)
 {
     /// <summary>The kind of failure.</summary>

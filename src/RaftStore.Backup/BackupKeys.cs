@@ -7,8 +7,8 @@ namespace RaftStore.Backup;
 /// <summary>Encrypts and authenticates files with the keys of a key file. The first key encrypts; any key decrypts.</summary>
 /// <remarks>
 /// This is the STREAM construction (Hoang, Reyhanitabar, Rogaway and Vizár, 2015) over AES-256-GCM. Each file has its own key, derived with HKDF-SHA256 from
-/// the secret, a random salt and the file's path. Because its key depends on its path, a renamed file cannot be decrypted. Each nonce holds the chunk's number
-/// and a flag for the last chunk, so a reader detects chunks that were reordered, removed or appended.
+/// the secret, a random salt and the file's path. A renamed file cannot be decrypted, because the path is part of the key derivation. Each nonce holds the
+/// chunk's number and a flag for the last chunk, so a reader detects chunks that were reordered, removed or appended.
 /// <code>
 /// file   8 bytes "RSBKENC1" | 32 bytes of salt | one or more chunks
 /// chunk  65,536 bytes of ciphertext, or fewer in the last chunk | 16 bytes of tag
@@ -51,7 +51,7 @@ internal sealed class BackupKeys
                 $"the key file {path} must hold one key per line, each of at least {KeyBytes} random characters. Create a key with: openssl rand -hex 32");
     }
 
-    /// <summary>Encrypts everything that <paramref name="write"/> writes, and passes it to <paramref name="sink"/>.</summary>
+    /// <summary>Encrypts the output of the <paramref name="write"/> callback, and passes the ciphertext to <paramref name="sink"/>.</summary>
     /// <param name="path">The file's path below the target.</param>
     public void Encrypt(string path, SnapshotSink sink, Action<SnapshotSink> write)
     {
@@ -64,7 +64,7 @@ internal sealed class BackupKeys
         {
             while (!bytes.IsEmpty)
             {
-                // The last chunk is encrypted differently, so hold back a full chunk until more bytes arrive.
+                // Encrypt a full chunk only once more bytes arrive, because its nonce must say whether it is the last chunk.
                 if (count == ChunkBytes)
                 {
                     Seal(isLast: false);

@@ -5,17 +5,18 @@ namespace RaftStore.Backup;
 /// <c>System.IO</c>. Not thread-safe.</remarks>
 internal abstract class BackupTarget : IDisposable
 {
-    /// <summary>The names of the folders at the top.</summary>
+    /// <summary>The names of the target's top-level folders.</summary>
     public abstract IEnumerable<string> ListFolders();
 
     /// <summary>Streams the files in a folder whose names sort between two names, in any order. A missing folder has no files.</summary>
-    /// <remarks>The caller may delete the files that it has received.</remarks>
+    /// <remarks>During the enumeration, the caller may delete files that were already returned.</remarks>
     public abstract IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before);
 
-    /// <summary>Creates a file. The file appears only after <paramref name="write"/> has returned, and is durable when this method returns.</summary>
+    /// <summary>Creates a file. The file appears only after the <paramref name="write"/> callback has finished. When this method returns, the file is
+    /// durable.</summary>
     public abstract void Write(string path, Action<SnapshotSink> write);
 
-    /// <summary>Opens a file. If the file is missing, either this method or a later read reports <see cref="BackupError.NotFound"/>.</summary>
+    /// <summary>Opens a file. A missing file causes <see cref="BackupError.NotFound"/>, either now or when the file is read.</summary>
     public abstract IReadableFile Open(string path);
 
     /// <summary>Deletes a file, if it exists.</summary>

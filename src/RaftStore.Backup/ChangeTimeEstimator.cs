@@ -2,25 +2,27 @@ namespace RaftStore.Backup;
 
 /// <summary>Estimates the wall-clock time of each change, for point-in-time restores. The store stamps changes only with cluster time, a clock that stops while
 /// there is no leader.</summary>
-/// <remarks>Within a term, cluster time differs from the wall clock by a constant offset. Every sample of the clock offset includes some delay, so the smallest
-/// sample is the best estimate. Estimated times are slightly late, so a restore may omit a change made just before the requested time. Thread-safe.</remarks>
+/// <remarks>During one Raft term, cluster time differs from the wall clock by a constant offset. Every sample of the clock offset includes some delay, so the
+/// smallest sample is the best estimate. Estimated times are slightly late, so a restore may omit a change made just before the requested time.
+/// Thread-safe.</remarks>
 public sealed class ChangeTimeEstimator
 {
-    /// <summary>The longest expected delay between the creation of a log entry and its sampling. A larger jump of the clock offset within a term is taken to
-    /// mean that the wall clock was set forward, and the new offset is recorded.</summary>
+    /// <summary>The longest expected delay from the creation of a log entry until <see cref="Sample"/> sees it. If the clock offset grows by more than this
+    /// delay within a term, the estimator assumes that the wall clock was set forward, and records the new offset.</summary>
     private const long MaxDelayMs = 1000;
 
-    /// <summary>How many clock offsets to keep. A change that is older than all kept offsets is dated with the oldest one. Using a newer offset makes the
-    /// estimate late by the total duration of the elections in between.</summary>
+    /// <summary>How many offsets between cluster time and the wall clock to keep. If a change's own offset has been dropped, its time is estimated from the
+    /// oldest remaining offset. Such an estimate is too late, because cluster time stood still during each election between the change and that
+    /// offset.</summary>
     private const int MaxPeriods = 64;
 
     private readonly Lock _gate = new();
     private TermClockOffset[] _periods = [];
     private (long Revision, long ClusterTimeMs) _last = (0, -1);
 
-    /// <summary>Samples the offset between cluster time and the wall clock, if an entry was applied since the last call. Frequent calls make the times more
-    /// exact.</summary>
-    /// <param name="clusterTimeMs">Cluster time of the last applied entry.</param>
+    /// <summary>Samples the offset between cluster time and the wall clock, if an entry was applied since the last call. The more often this method is called,
+    /// the more accurate the estimates are.</summary>
+    /// <param name="clusterTimeMs">The timestamp of the last applied log entry, in cluster time.</param>
     /// <param name="nowMs">The wall clock, in milliseconds since 1970.</param>
     public void Sample(long term, long revision, long clusterTimeMs, long nowMs)
     {

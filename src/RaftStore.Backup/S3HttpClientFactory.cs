@@ -3,8 +3,8 @@ using Amazon.Runtime;
 namespace RaftStore.Backup;
 
 /// <summary>Keeps the AWS SDK's code off the threads that serve sockets.</summary>
-/// <remarks>The server runs I/O continuations directly on its socket threads, and the SDK parses a response with blocking reads. Parsing on a socket thread
-/// would stall client connections, and could deadlock if the same thread has to receive the rest of the response.</remarks>
+/// <remarks>RaftStore's server runs I/O continuations directly on its socket threads. The AWS SDK blocks its thread while it parses a response. Parsing on a
+/// socket thread would stall client connections, and could deadlock if the same thread has to receive the rest of the response.</remarks>
 internal sealed class S3HttpClientFactory : HttpClientFactory
 {
     /// <summary>The size limit of buffered responses; downloads are not buffered. A listing of 1,000 files has less than 1 MiB.</summary>
@@ -19,7 +19,7 @@ internal sealed class S3HttpClientFactory : HttpClientFactory
         {
             HttpResponseMessage response = await base.SendAsync(request, cancellationToken);
 
-            // Buffer only the responses that the SDK parses. The SDK does not parse downloads, and a response to HEAD has no body.
+            // Buffer a response only if the AWS SDK will parse its body. The SDK does not parse downloads, and a response to HEAD has no body.
             if (request.Method != HttpMethod.Head && !(request.Headers.Contains("Range") && response.IsSuccessStatusCode))
             {
                 await response.Content.LoadIntoBufferAsync(MaxResponseBytes, cancellationToken);

@@ -12,13 +12,14 @@ namespace RaftStore.Backup;
 /// <param name="cancellation">Cancels all requests.</param>
 internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, CancellationToken cancellation) : BackupTarget
 {
-    /// <summary>The initial part size. An upload buffers one part in memory. S3 needs at least 5 MiB.</summary>
+    /// <summary>The initial part size. An upload buffers one part in memory. S3 requires parts of at least 5 MiB.</summary>
     private const int PartBytes = 8 << 20;
 
-    /// <summary>The number of parts after which the part size doubles. Doubling lets a file of nearly 500 GiB fit in S3's limit of 10,000 parts.</summary>
+    /// <summary>The number of parts after which the part size doubles. Because the parts grow, a file of nearly 500 GiB fits within S3's limit of 10,000
+    /// parts.</summary>
     private const int PartsPerSize = 2000;
 
-    /// <summary>The bytes that one request downloads.</summary>
+    /// <summary>How many bytes each range request downloads.</summary>
     private const int WindowBytes = 4 << 20;
 
     /// <summary>The timeout of a request, including retries. To upload an 8 MiB part within this timeout, the link must carry about 300 KiB/s.</summary>
@@ -26,7 +27,7 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
 
     private AmazonS3Client? _client;
 
-    /// <summary>Created on first use, because the search for credentials may block or fail.</summary>
+    /// <summary>The S3 client is created on first use, because its search for credentials may block or fail.</summary>
     private AmazonS3Client Client => _client ??= new AmazonS3Client(CreateConfig(endpoint));
 
     public override IEnumerable<string> ListFolders() =>
@@ -36,8 +37,8 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
     {
         string start = $"{prefix}{folder}/";
 
-        // rclone's S3 server sorts by time, not by name, and ignores a start key that names no object. Stop listing only when every name on a page is past the
-        // upper bound.
+        // rclone's S3 server sorts by time, not by name, and ignores a listing's start key unless an object has that key. Because names may be out of order,
+        // keep listing until a whole page of names is past the upper bound.
         return Pages(start, after.Length == 0 ? null : start + after)
             .Select(page => (page.S3Objects ?? []).ConvertAll(file => (Name: file.Key[start.Length..], file.Size ?? 0)))
             .TakeWhile(page => page.Count == 0 || page.Exists(file => string.CompareOrdinal(file.Name, before) < 0))
@@ -65,8 +66,8 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
         string region = Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION") ?? "us-east-1";
         AmazonS3Config config = new()
         {
-            // By default the SDK appends checksums to the body, and some servers store them as data. The SDK's checksums are unnecessary, because backup files
-            // have their own.
+            // By default the SDK appends checksums to an upload, and some S3 servers store them as part of the file. The SDK's checksums are unnecessary,
+            // because backup files have their own.
             RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
             ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
             MaxErrorRetry = 2,

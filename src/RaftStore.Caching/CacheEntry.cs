@@ -46,21 +46,21 @@ internal readonly record struct CacheEntry(long Writer, CacheEntryExpiration Exp
 }
 
 /// <summary>When an entry expires.</summary>
-/// <param name="AbsoluteTicks">The UTC time from which the entry is expired; <see cref="long.MaxValue"/> for never.</param>
-/// <param name="SlidingTicks">How long the entry lives after each access; 0 if it does not slide.</param>
+/// <param name="AbsoluteTicks">The time at which the entry expires, in UTC ticks; <see cref="long.MaxValue"/> for never.</param>
+/// <param name="SlidingTicks">How long the entry lives after each access; 0 for no sliding expiration.</param>
 internal readonly record struct CacheEntryExpiration(long AbsoluteTicks, long SlidingTicks)
 {
-    /// <summary>A lifetime of more than 100 years counts as unlimited. This cap avoids overflows, and keeps TTLs below the store's limit of 285
+    /// <summary>A lifetime of more than 100 years counts as unlimited. Capping the lifetime avoids overflows, and keeps TTLs below the store's limit of 285
     /// years.</summary>
     private const long MaxLifetimeTicks = 100 * 365 * TimeSpan.TicksPerDay;
 
-    /// <summary>The margin that is added to an entry's lifetime to get its key's TTL. With the margin, every TTL reaches the store's minimum, and a read just
-    /// before the expiry can still renew the entry.</summary>
+    /// <summary>How much longer a key's TTL is than the lifetime of its cache entry. The extra second satisfies the store's minimum TTL, and lets a read renew
+    /// an entry that is about to expire.</summary>
     private const long TtlMarginTicks = TimeSpan.TicksPerSecond;
 
     public bool IsSliding => SlidingTicks > 0;
 
-    /// <exception cref="ArgumentOutOfRangeException">The absolute expiration has passed.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">The absolute expiration time is not in the future.</exception>
     public static CacheEntryExpiration Of(DistributedCacheEntryOptions options, long nowTicks)
     {
         long untilAbsolute = options.AbsoluteExpiration?.UtcTicks - nowTicks ?? long.MaxValue;

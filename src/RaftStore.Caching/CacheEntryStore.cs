@@ -4,8 +4,9 @@ using RaftStore.Client;
 namespace RaftStore.Caching;
 
 /// <summary>Reads and writes entries in the store, and enforces their expiration by the reader's clock. Thread-safe.</summary>
-/// <remarks>A sliding entry keeps its deadline in a second key, so a read neither rewrites the value nor triggers a watch. Each key has a TTL. The store
-/// implements a TTL as a lease, and removes the lease when the key is overwritten or deleted.</remarks>
+/// <remarks>An entry with a sliding expiration keeps its deadline in a second key. A read can thus extend the deadline without rewriting the value or
+/// triggering a watch. The value and the deadline are both stored with a TTL. The store implements a TTL as a lease, and removes the lease when the key is
+/// overwritten or deleted.</remarks>
 internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, TimeProvider clock)
 {
     public long NowTicks => clock.GetUtcNow().UtcTicks;
@@ -32,8 +33,8 @@ internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, T
         return (expiration.IsSliding ? txn.Put(deadlineKey, Sortable(nowTicks + expiration.SlidingTicks), ttl) : txn.Delete(deadlineKey)).CommitAsync();
     }
 
-    /// <param name="mustNotify">Whether to notify watches even if the entry does not exist. For a missing entry, this method triggers the watches by writing an
-    /// empty value, which readers ignore.</param>
+    /// <param name="mustNotify">Whether to notify watches even if the entry does not exist. Deleting a missing key triggers no watch, so this method then
+    /// writes an empty value, which readers ignore.</param>
     public async Task DeleteAsync(string entryKey, bool mustNotify)
     {
         TxnResult result = await client.Txn().Delete(entryKey).Delete(keys.Deadline(entryKey)).CommitAsync().ConfigureAwait(false);

@@ -13,8 +13,8 @@ namespace RaftStore.Caching;
 /// </code></remarks>
 internal sealed class CacheKeys(string prefix)
 {
-    /// <summary>The maximum length of an unhashed key: twice HybridCache's default limit. The longest unhashed key fits in the server's 32 KiB request line,
-    /// even if URL encoding turns each character into 9 bytes.</summary>
+    /// <summary>The maximum length of an unhashed key: twice HybridCache's default limit. A key of this length fits within the server's 32 KiB limit for an
+    /// HTTP request line, even if URL encoding turns each character into 9 bytes.</summary>
     public const int MaxPlainChars = 2048;
 
     private readonly string _plainPrefix = prefix + "e/";
@@ -28,7 +28,7 @@ internal sealed class CacheKeys(string prefix)
 
     public string Deadline(string entryKey) => entryKey.Insert(prefix.Length, "s/");
 
-    /// <summary>The entries whose cache keys start with this text, except the hashed ones.</summary>
+    /// <summary>The range of entries whose cache keys start with the given text. Entries that are stored under a hash of their key are not included.</summary>
     public KeyRange Range(string start) => KeyRange.Prefix(_plainPrefix + start);
 
     /// <summary>Converts a store key from a <see cref="Range"/> back to its cache key.</summary>

@@ -21,7 +21,7 @@ internal sealed record HybridCachePayloadHeader(long CreatedTicks, IReadOnlyList
     /// <summary>The tag that implicitly matches every cached value.</summary>
     public const string WildcardTag = "*";
 
-    /// <summary>Null unless HybridCache wrote these bytes for this key.</summary>
+    /// <summary>Parses the header; returns null if the bytes are not a HybridCache payload for this key.</summary>
     public static HybridCachePayloadHeader? Parse(string key, ReadOnlyMemory<byte> bytes)
     {
         if (bytes.Span is not [3, 1, _, _, .., 3, 1] || !MemoryMarshal.TryGetArray(bytes[4..], out ArraySegment<byte> rest))
@@ -54,6 +54,7 @@ internal sealed record HybridCachePayloadHeader(long CreatedTicks, IReadOnlyList
         }
     }
 
-    /// <summary>Whether a tag removal invalidates this payload. The argument is the time of the removal, as stored under the tag's key.</summary>
+    /// <summary>Whether a tag removal invalidates this payload. <paramref name="removal"/> is the value of the tag's key, which holds the time when the tag was
+    /// removed.</summary>
     public bool IsRemovedBy(ReadOnlyMemory<byte> removal) => BinaryPrimitives.TryReadInt64LittleEndian(removal.Span, out long ticks) && CreatedTicks <= ticks;
 }

@@ -3,16 +3,17 @@ using RaftStore.Client;
 namespace RaftStore.Caching;
 
 /// <summary>Watches the cache's keys in the store, and invalidates the local copies of those that change. The watcher never writes to the store.</summary>
-/// <remarks>The watch on entries reports only keys, so this instance cannot recognize its own writes, and evicts its local copy after them too. Evicting after
-/// a local write costs one extra read, but clears any stale copy left by a concurrent read. The watch on tags includes values, so that this instance can
-/// recognize and skip its own tag removals. If an instance replayed its own tag removal, it would also invalidate entries written since the removal.</remarks>
+/// <remarks>The watch on entries omits values, so this instance cannot tell its own writes from others'. Every write therefore evicts the local copy, even a
+/// write by this instance. The extra eviction costs one read from the store, but also clears any stale copy that a concurrent read has cached. The watch on
+/// tags includes values, so that this instance can recognize and skip its own tag removals. Applying a tag removal a second time would wrongly invalidate the
+/// entries written since the first time.</remarks>
 internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCacheInvalidator copies, CancellationToken stopping)
 {
     /// <summary>The delay after a watch fails. The client already retries during outages, so a watch fails only on errors that an operator must fix, such as a
     /// missing permission.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
-    /// <summary>Runs until it is stopped or the client is disposed of. Never throws.</summary>
+    /// <summary>Runs both watches until the watcher is stopped or the client is disposed of. Never throws.</summary>
     public Task RunAsync() => Task.WhenAll(
         WatchAsync(cache.Keys.Range(""), keysOnly: true, OnEntryChangedAsync),
         WatchAsync(cache.Keys.Range(HybridCachePayloadHeader.TagKeyPrefix), keysOnly: false, OnTagChangedAsync));
@@ -27,8 +28,8 @@ internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCacheInvali
             {
                 if (hasGap)
                 {
-                    // Changes may have been missed, so evict all copies. Missed tag removals need no extra work, because an evicted entry's tags are checked
-                    // when it is read again.
+                    // The watch may have missed changes, so evict all local copies. Evicting everything also covers missed tag removals, because each entry's
+                    // tags are checked when it is next read from the store.
                     revision = await cache.Client.GetRevisionAsync(stopping).ConfigureAwait(false);
                     await copies.InvalidateAllAsync().ConfigureAwait(false);
                     hasGap = false;

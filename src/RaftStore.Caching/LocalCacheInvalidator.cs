@@ -4,8 +4,9 @@ using Microsoft.Extensions.Caching.Memory;
 namespace RaftStore.Caching;
 
 /// <summary>Invalidates the copies that a HybridCache keeps in memory, without changing the store. Thread-safe.</summary>
-/// <remarks>A call may read a value just before an invalidation, and cache it just after. To detect this race, each invalidation increments a version counter
-/// for the key. A cache call evicts the copy that it saved if the key's version changed during the call.</remarks>
+/// <remarks>An invalidation may arrive after a cache call has read a value, but before the call saves its local copy. To detect such stale copies, each
+/// invalidation increments a version counter for the key. If the key's version changes during a cache call, the call evicts the local copy that it has just
+/// saved.</remarks>
 internal sealed class LocalCacheInvalidator(HybridCache hybrid, IMemoryCache memory, RaftStoreCache cache)
 {
     // Version counters, indexed by the key's hash. A hash collision costs only an extra read from the store.
@@ -13,13 +14,13 @@ internal sealed class LocalCacheInvalidator(HybridCache hybrid, IMemoryCache mem
 
     public long VersionOf(string key) => Volatile.Read(ref Version(key));
 
-    /// <summary>Evicts the local copy if the key's version has changed. Read the version before any cache operation that may save a local copy, and pass it to
-    /// this method afterwards.</summary>
-    /// <param name="hasFailed">Whether the call threw. If the call threw, other callers that shared its read may still cache the value, so this method
-    /// increments the key's version.</param>
+    /// <summary>Evicts the local copy if the key was invalidated during a cache call. Call <see cref="VersionOf"/> before the cache call, and pass the result
+    /// to this method after the cache call.</summary>
+    /// <param name="hasFailed">Whether the call threw. After a failed call, this method also increments the key's version, because concurrent callers that
+    /// share the same read may still cache the stale value.</param>
     public void EvictIfChanged(string key, long version, bool hasFailed)
     {
-        // A long key is stored under its hash, so a watch event cannot identify it. Always evict its copy.
+        // Always evict the local copy of a long key. Watch events cannot invalidate such a copy, because they contain only the key's hash.
         if (key is null || (VersionOf(key) == version && key.Length <= CacheKeys.MaxPlainChars))
         {
             return;
@@ -59,7 +60,7 @@ internal sealed class LocalCacheInvalidator(HybridCache hybrid, IMemoryCache mem
             return;
         }
 
-        // The application shares this memory cache. Remove only HybridCache's entries, whose types are defined in its assembly.
+        // The application may keep its own entries in the same memory cache. Remove only the entries whose type comes from HybridCache's assembly.
         foreach (object key in listable.Keys)
         {
             if (memory.TryGetValue(key, out object? value) && value?.GetType().Assembly == hybrid.GetType().Assembly)

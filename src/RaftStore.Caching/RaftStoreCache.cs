@@ -6,7 +6,8 @@ using RaftStore.Client;
 namespace RaftStore.Caching;
 
 /// <summary>The distributed cache. Thread-safe.</summary>
-/// <remarks>HybridCache uses only the asynchronous buffer methods, so only those look for a <see cref="HybridCachePayloadHeader"/>.</remarks>
+/// <remarks>Only the asynchronous methods of <see cref="IBufferDistributedCache"/> look for a <see cref="HybridCachePayloadHeader"/>, because HybridCache calls
+/// no others to read and write values.</remarks>
 [SuppressMessage("Usage", "VSTHRD002", Justification = "The interface has synchronous methods. No await below them captures a synchronization context.")]
 internal sealed class RaftStoreCache : IBufferDistributedCache
 {
@@ -33,11 +34,11 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
     /// <summary>A random id that is stored in every entry that this instance writes.</summary>
     public long WriterId { get; } = Random.Shared.NextInt64();
 
-    /// <summary>Whether to notify other instances of a removal even if the store has no such entry. Other instances may still have a local copy.</summary>
+    /// <summary>Whether removing a key notifies other instances even if the key is not in the store. Other instances may still have a local copy.</summary>
     public bool NotifiesEveryRemoval { get; set; }
 
-    /// <summary>True while a change made by another instance is being applied to the local HybridCache. Writing a replayed change back to the store would cause
-    /// an endless loop.</summary>
+    /// <summary>True while a change made by another instance is being applied to the local HybridCache. Another instance's change must not be written back to
+    /// the store, or the instances would notify each other forever.</summary>
     public AsyncLocal<bool> IsReplaying { get; } = new();
 
     public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
@@ -90,7 +91,7 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
     {
         string entryKey = Keys.Entry(key);
 
-        // Wait for queued writes first. HybridCache writes in the background, so its callers cannot await the writes themselves.
+        // Before reading, wait for this key's queued writes. HybridCache writes in the background, so its callers cannot await the writes themselves.
         await _writes.DrainAsync(entryKey, token).ConfigureAwait(false);
         try
         {
@@ -103,8 +104,8 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
         }
     }
 
-    /// <summary>Checks the entry's tags in the store. HybridCache's own check can miss a removal: it fetches each tag's removal time only once, and does not
-    /// wait until the wildcard tag is fetched.</summary>
+    /// <summary>Asks the store whether any of the entry's tags has been removed. HybridCache's own check can miss a tag removal, because it fetches each tag's
+    /// removal time only once. HybridCache also does not wait for the wildcard tag's removal time to arrive.</summary>
     private async Task<bool> IsRemovedByTagAsync(string key, CacheEntry entry, CancellationToken token)
     {
         if (HybridCachePayloadHeader.Parse(key, entry.Value) is not { } payload)

@@ -13,8 +13,8 @@ public sealed class RaftStoreCacheOptions
     /// entries. The user needs permission to read and write keys with this prefix.</summary>
     public string KeyPrefix { get; set; } = "cache/";
 
-    /// <summary>The cluster's setting <c>valueBytesMax</c>; the default is 1.5 MiB. An entry's header takes 25 of these bytes. Writing an entry that exceeds
-    /// this limit throws <see cref="ArgumentException"/>, and sends nothing.</summary>
+    /// <summary>The maximum size of an entry, which should match the cluster's setting <c>valueBytesMax</c>; the default is 1.5 MiB. An entry's size includes a
+    /// 25-byte header. Writing an entry that exceeds this limit throws <see cref="ArgumentException"/>, and sends nothing.</summary>
     public int MaxEntryBytes { get; set; } = 1536 * 1024;
 
     /// <summary>The service key of the <c>IRaftStoreClient</c> to use; null for the client without a key.</summary>

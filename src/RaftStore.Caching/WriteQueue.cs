@@ -3,8 +3,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftStore.Caching;
 
 /// <summary>Sends the writes of each key one at a time, in order. Writes of different keys run in parallel. Thread-safe.</summary>
-/// <remarks>Every write replaces the whole entry, so a new write supersedes a queued one, and both callers get the new write's result. Each key has at most one
-/// running and one queued write, so a caller waits at most twice the client's timeout.</remarks>
+/// <remarks>A new write supersedes a queued write of the same key, because every write replaces the whole entry. The callers of both writes get the new write's
+/// result. Each key has at most one running and one queued write, so a caller waits at most twice the client's timeout.</remarks>
 [SuppressMessage("Usage", "VSTHRD003", Justification = "The tasks run on the thread pool, and capture no synchronization context.")]
 internal sealed class WriteQueue(TimeProvider clock)
 {
@@ -15,13 +15,13 @@ internal sealed class WriteQueue(TimeProvider clock)
     private readonly object _gate = new();
     private readonly Dictionary<string, QueuedWrite> _lastWrites = [];
 
-    // The time of each key's newest write, kept in two dictionaries to bound memory. When _recentTicks is full, it replaces _previousTicks, which drops the
-    // oldest times.
+    // The time of each key's newest write. To bound memory, a full _recentTicks becomes _previousTicks, and the old _previousTicks is dropped.
     private Dictionary<string, long> _recentTicks = [];
     private Dictionary<string, long> _previousTicks = [];
 
     /// <summary>Queues a write. A queued write cannot be cancelled, because the next write could then overtake it.</summary>
-    /// <param name="beganTicks">When the caller's operation began, in UTC ticks; null means now. The write is skipped if a newer write was queued.</param>
+    /// <param name="beganTicks">The start time of the caller's operation, in UTC ticks; null means now. The write is skipped if a write of the same key with a
+    /// later start time was already queued.</param>
     public Task EnqueueAsync(string key, Func<Task> send, long? beganTicks)
     {
         QueuedWrite? previous;
@@ -62,7 +62,7 @@ internal sealed class WriteQueue(TimeProvider clock)
 
     private bool TryRecord(string key, long? beganTicks)
     {
-        // A recorded write time in the future means that the clock was set back, so ignore that time.
+        // Ignore a recorded write time that is in the future, which happens if the clock was set back.
         long now = clock.GetUtcNow().UtcTicks;
         if ((_recentTicks.TryGetValue(key, out long newest) || _previousTicks.TryGetValue(key, out newest)) && beganTicks < newest && newest <= now)
         {

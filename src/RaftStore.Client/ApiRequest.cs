@@ -18,14 +18,14 @@ internal sealed record ApiRequest
     /// <summary>The request's name in traces, metrics and logs.</summary>
     public string Operation { get; init; } = Admin;
 
-    /// <summary>Whether the request may change the store. A write is retried only if it cannot be applied twice.</summary>
+    /// <summary>Whether the request may change the store. A write is retried only if there is no risk of applying it twice.</summary>
     public bool IsWrite { get; init; }
 
     /// <summary>Whether the request needs a node that has a leader. If true, the client tries the leader first.</summary>
     public bool PrefersLeader { get; init; }
 
-    /// <summary>Whether the request reads keys. Requests that read keys go first to nodes in the client's zone, even if <see cref="PrefersLeader"/> is
-    /// set.</summary>
+    /// <summary>Whether the request reads key-value data. Requests that read keys go first to nodes in the client's zone, even if <see cref="PrefersLeader"/>
+    /// is set.</summary>
     public bool IsKeyRead { get; init; }
 
     /// <summary>Whether the write gets a sequence number in the client's session. A write with an <see cref="IdempotencyKey"/> does not use the
@@ -41,7 +41,7 @@ internal sealed record ApiRequest
     /// <summary>Whether the write is safe to repeat even without an idempotency key.</summary>
     public bool IsRepeatable { get; init; }
 
-    /// <summary>How long the node may wait before it begins to respond, in addition to the client's timeout.</summary>
+    /// <summary>How long the node may hold the request before it responds, as in a lock wait. The client adds this time to its timeout.</summary>
     public TimeSpan Wait { get; init; }
 
     /// <summary>The timeout of the first attempt, used if it is shorter than <see cref="RaftStoreClientOptions.AttemptTimeout"/>.</summary>
@@ -78,7 +78,8 @@ internal sealed record ApiRequest
     /// <summary>Whether the request is internal to the client. Internal requests are not traced.</summary>
     public bool IsBackground { get; init; }
 
-    /// <summary>Whether the request keeps running while the client is being disposed of, so that no lock or session is left behind.</summary>
+    /// <summary>Whether the request may run while the client is being disposed of. Such requests ensure that disposal leaves no lock or session
+    /// behind.</summary>
     public bool IsCleanup { get; init; }
 
     /// <summary>Whether the request is sent without credentials.</summary>
@@ -101,7 +102,7 @@ internal sealed record ApiRequest
         IsKeyRead = true,
     };
 
-    /// <summary>A write that goes to the leader first.</summary>
+    /// <summary>Creates a write request, which tries the leader first.</summary>
     public static ApiRequest Write(HttpMethod method, string target, string operation = Admin) =>
         new() { Operation = operation, Method = method, Target = target, IsWrite = true, PrefersLeader = true };
 
@@ -112,7 +113,7 @@ internal sealed record ApiRequest
 /// <summary>How a streamed response is treated if its node fails.</summary>
 internal enum StreamKind
 {
-    /// <summary>The response is read into memory.</summary>
+    /// <summary>The response is not streamed, but read into memory in full.</summary>
     None,
 
     /// <summary>A snapshot stream cannot be resumed, so it never moves to another node.</summary>

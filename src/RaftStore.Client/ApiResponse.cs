@@ -37,8 +37,8 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     /// <summary>Whether the response comes from a proxy that cannot reach the node behind it.</summary>
     public bool IsFromFailedProxy => Status is 502 or 503 or 504 && Problem.Type is null && Header("RaftStore-Node") is null;
 
-    /// <summary>Whether the response is final, because the state machine evaluated the request. For a write with an idempotency key, a final response also
-    /// gives the outcome of all earlier attempts.</summary>
+    /// <summary>Whether the state machine evaluated the request, which makes the response conclusive. If a write has an idempotency key, a conclusive response
+    /// settles the outcome of its earlier attempts too.</summary>
     public bool IsConclusive => IsSuccess || (Status is 404 or 409 or 410 or 412 && Problem.Type is not null && Code != RaftStoreErrorCode.SessionExpired);
 
     /// <summary>The id of the responding node's cluster; null if the node has no cluster id yet.</summary>
@@ -52,22 +52,21 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     /// <summary>The error body; empty if it is missing or unreadable. Kestrel's own error responses have no body.</summary>
     public ProblemResponse Problem => _problem ??= ReadProblem();
 
-    /// <summary>Whether this failed attempt changed the store. For a write, the error body gives the outcome. If there is no error body, a 4xx status means
-    /// "not applied". A 5xx status without an error body means "unknown", because the response may come from a proxy.</summary>
+    /// <summary>Whether this failed attempt changed the store. The body of an error response says whether a write was applied. If there is no error body, a 4xx
+    /// status means "not applied". A 5xx status without an error body means "unknown", because the response may come from a proxy.</summary>
     public WriteOutcome Outcome => !call.Request.IsWrite ? WriteOutcome.NotApplied : Problem.Outcome switch
     {
         _ when Code == RaftStoreErrorCode.ResultForgotten => WriteOutcome.Applied,
         "not-applied" => WriteOutcome.NotApplied,
 
-        // The server refused this attempt. The server says "unknown" only because an earlier attempt may have been applied, and the client tracks earlier
-        // attempts itself.
+        // The server refused this attempt. The server's "unknown" refers only to earlier attempts, which the client tracks itself.
         "unknown" when call.OwnsKey && ((Status is 429 or 503 or 507 && !IsProxied) || Code == RaftStoreErrorCode.SessionExpired) => WriteOutcome.NotApplied,
         "unknown" => WriteOutcome.Unknown,
         _ => Status is >= 300 and < 500 ? WriteOutcome.NotApplied : WriteOutcome.Unknown,
     };
 
-    /// <summary>Whether the response passed through an HTTP proxy. A proxy such as nginx may have tried the request on another node before the one that
-    /// responded.</summary>
+    /// <summary>Whether the response passed through an HTTP proxy. A proxy such as nginx retries on its own, so another node may have received the request
+    /// too.</summary>
     private bool IsProxied => (Header("Server") ?? Header("Via")) is not null;
 
     public string? Header(string name) => message.Headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? values.ToString() : null;
@@ -93,7 +92,8 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     public ApiResponse EnsureSuccess() => Status is 200 or 202 ? this : throw ToException();
 
     /// <summary>Reads the JSON body of a successful response.</summary>
-    /// <exception cref="RaftStoreException">The request failed, or the body is invalid. After an invalid body, a write's outcome is unknown.</exception>
+    /// <exception cref="RaftStoreException">The request failed, or the body is invalid. If the response to a write has an invalid body, the write's outcome is
+    /// unknown.</exception>
     public T Read<T>(JsonTypeInfo<T> type)
     {
         EnsureSuccess();
@@ -118,8 +118,8 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
         Attempts = call.Attempts,
     };
 
-    /// <summary>Creates the exception for this error. If an earlier attempt may have been applied, the exception reports an unknown outcome, unless
-    /// <see cref="IsConclusive"/> is true.</summary>
+    /// <summary>Creates the exception for this error. The exception reports an unknown outcome if an earlier attempt may have been applied and this response is
+    /// not conclusive (see <see cref="IsConclusive"/>).</summary>
     public RaftStoreException ToException() => new(
         ErrorCodes.Of(Status, Problem.Type), call.Outcome == WriteOutcome.Unknown && !IsConclusive ? WriteOutcome.Unknown : Outcome,
         OtherCluster ?? RaftStoreException.Describe(Status, Problem.Title, Problem.Detail, Endpoint))

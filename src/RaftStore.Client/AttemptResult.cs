@@ -28,7 +28,7 @@ internal readonly struct AttemptResult
     /// <summary>Whether bytes of the request may have reached the node.</summary>
     public bool MayHaveBeenSent { get; }
 
-    /// <summary>Whether the client ended the attempt.</summary>
+    /// <summary>Whether the client cancelled the attempt before it got a response.</summary>
     public bool TimedOut { get; }
 
     /// <summary>Describes the failure, as a phrase that follows the endpoint's address in an error message.</summary>
@@ -55,8 +55,7 @@ internal readonly struct AttemptResult
     }
 
     /// <summary>Whether the error occurred before a connection was established.</summary>
-    /// <param name="isCancelled">Whether the attempt was cancelled. If the attempt was not cancelled, an OperationCanceledException means that connecting timed
-    /// out.</param>
+    /// <param name="isCancelled">Whether the attempt was cancelled. The HTTP handler also throws OperationCanceledException when connecting times out.</param>
     public static bool NeverConnected(Exception? error, bool isCancelled) => error is OperationCanceledException ? !isCancelled
         : (error as HttpRequestException)?.HttpRequestError
             is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError;

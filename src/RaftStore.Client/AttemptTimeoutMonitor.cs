@@ -8,7 +8,7 @@ internal sealed class AttemptTimeoutMonitor
     /// <summary>The timer's period, which determines the precision of timeouts.</summary>
     public static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>An attempt or probe counts as stalled after this time. The threshold is much longer than a normal write, and much shorter than an election
+    /// <summary>An attempt or probe counts as stalled after this time. The stall time is much longer than a normal write, and much shorter than an election
     /// timeout.</summary>
     public static readonly TimeSpan StallTime = TimeSpan.FromMilliseconds(150);
 
@@ -42,7 +42,7 @@ internal sealed class AttemptTimeoutMonitor
     /// <summary>Whether this call was cancelled because the client is being disposed of.</summary>
     public bool HasEnded(ClientCall call) => _isClosing && (!call.Request.IsCleanup || Volatile.Read(ref _isClosed));
 
-    /// <summary>Begins an attempt. If the client's disposal has ended the call, the returned attempt is already cancelled.</summary>
+    /// <summary>Begins an attempt. If the call was cancelled because the client is being disposed of, the new attempt starts out cancelled.</summary>
     /// <param name="limit">The time at which the attempt times out.</param>
     public CallAttempt Begin(ClientCall call, NodeEndpoint? node, TimeSpan limit)
     {
@@ -79,7 +79,7 @@ internal sealed class AttemptTimeoutMonitor
         }
     }
 
-    /// <summary>Cancels all running and later attempts.</summary>
+    /// <summary>Cancels all running attempts, and any attempts that begin later.</summary>
     /// <param name="includingCleanup">Whether to also cancel the requests that release locks and sessions.</param>
     public void Close(bool includingCleanup)
     {
@@ -124,7 +124,7 @@ internal sealed class AttemptTimeoutMonitor
     }
 
     /// <summary>Cancels the attempts that have timed out or should move to another node.</summary>
-    /// <param name="streaming">The set to which this method adds each node that is serving a stream or a lock wait.</param>
+    /// <param name="streaming">Receives the nodes that are serving a stream or a lock wait.</param>
     /// <returns>True if an attempt is stalled, or if a node recently failed or the leader recently changed.</returns>
     private bool Inspect(TimeSpan now, HashSet<NodeEndpoint> streaming)
     {

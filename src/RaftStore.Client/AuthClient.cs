@@ -26,7 +26,7 @@ public sealed class AuthClient
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, Target + "/login").WithJson(new(user, password), ApiJson.Default.LoginRequest);
 
-        // A second login does no harm. While the client is being disposed of, it may need to log in to release its locks.
+        // A login is safe to retry. While the client is being disposed of, it may need to log in to release its locks.
         call = call with { IsAnonymous = true, IsRepeatable = true, IsCleanup = true };
         ApiResponse response = await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false);
         NewTokenResponse login = response.Read(ApiJson.Default.NewTokenResponse);
@@ -38,7 +38,8 @@ public sealed class AuthClient
         (await ReadAsync("/users", ApiJson.Default.UserList, cancellationToken).ConfigureAwait(false)).Users;
 
     /// <summary>Creates a user, or changes one.</summary>
-    /// <param name="password">Null to keep the current password. A user without a password needs a client certificate with their name.</param>
+    /// <param name="password">Null to keep the current password. A user without a password must authenticate with a client certificate issued to the user's
+    /// name.</param>
     /// <param name="roles">Null to keep the current roles.</param>
     /// <param name="condition">An optional precondition: the user must already exist, or must not exist yet.</param>
     /// <exception cref="RaftStoreException">Status 412: the user exists. Status 404: the user does not exist.</exception>

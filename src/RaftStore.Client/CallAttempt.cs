@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>One attempt of a call, or one wait between its attempts. The attempt can be cancelled by the caller or by the
+/// <summary>A single attempt to send a request, or the pause before a retry. The attempt can be cancelled by the caller or by the
 /// <see cref="AttemptTimeoutMonitor"/>.</summary>
 /// <remarks>The code that begins an attempt must call <see cref="End"/>. This token source has no timer, so it needs no disposal.</remarks>
 internal sealed class CallAttempt : CancellationTokenSource
@@ -17,12 +17,13 @@ internal sealed class CallAttempt : CancellationTokenSource
 
     public ClientCall Call { get; }
 
-    /// <summary>The node to monitor during this attempt; null for a wait between attempts, a probe or a request that targets a specific node.</summary>
+    /// <summary>The node to monitor during this attempt. There is no node to monitor for a probe, for a request that targets a specific node, or for the pause
+    /// before a retry.</summary>
     public NodeEndpoint? Node { get; }
 
     public TimeSpan StartedAt { get; init; }
 
-    /// <summary>The term of the latest known leader when the attempt began; 0 if none was known.</summary>
+    /// <summary>The leader's term, as known to the client when the attempt began; 0 if no leader was known yet.</summary>
     public long Term { get; init; }
 
     /// <summary>The time at which the attempt times out.</summary>
@@ -38,7 +39,7 @@ internal sealed class CallAttempt : CancellationTokenSource
     /// <summary>Whether the monitor ended the attempt because another node is now a better choice.</summary>
     public bool IsMoved { get; set; }
 
-    /// <summary>The connection pool that counts this attempt among its long-running requests; null for none.</summary>
+    /// <summary>The connection pool in which this attempt holds a slot for a long-running request; null for none.</summary>
     public ConnectionPool? Pool { get; set; }
 
     public void End()

@@ -14,7 +14,7 @@ internal sealed class ClientCall(ApiRequest request, TimeSpan deadline, Cancella
 
     public int Attempts { get; set; }
 
-    /// <summary>Null until an attempt has failed.</summary>
+    /// <summary>The call's failed attempts; null until the first failure.</summary>
     public FailedAttempts? Failures { get; set; }
 
     /// <summary>The call's credentials. The credentials must not change while a write's outcome is unknown, because the server deduplicates writes per
@@ -30,7 +30,7 @@ internal sealed class ClientCall(ApiRequest request, TimeSpan deadline, Cancella
     /// <summary>The write's session and sequence number; null if the write uses no session.</summary>
     public SessionWrite? SessionWrite { get; set; }
 
-    /// <summary>Whether the client generated the idempotency key. A generated key is unique to this call.</summary>
+    /// <summary>Whether the client generated the idempotency key. No other call uses a key that the client generated.</summary>
     public bool OwnsKey => IdempotencyKey is not null && request.IdempotencyKey is null;
 
     /// <summary>Whether a retry is unsafe after an attempt with an unknown outcome.</summary>

@@ -1,7 +1,8 @@
 namespace RaftStore.Client;
 
-/// <summary>Pins this client to one cluster. Requests carry the cluster id, unless they target a specific node. Nodes refuse a mismatched id. If no id is
-/// configured, the client first asks every endpoint for its cluster id, because the endpoints may belong to different clusters.</summary>
+/// <summary>Pins this client to one cluster. Requests carry the cluster id, unless they target a specific node. A node refuses a request that carries another
+/// cluster's id. If no id is configured, the client first asks every endpoint for its cluster id, because the endpoints may belong to different
+/// clusters.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transport, EndpointSet endpoints, AttemptTimeoutMonitor monitor)
 {
@@ -27,7 +28,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         Nothing,
     }
 
-    /// <summary>Whether requests may be sent without <see cref="VerifyAsync"/>.</summary>
+    /// <summary>Whether requests may be sent without calling <see cref="VerifyAsync"/> first.</summary>
     public bool IsVerified => _isVerified;
 
     /// <summary>Waits until the cluster id is verified, or until it is clear that no node responds.</summary>
@@ -116,8 +117,8 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         return allowed;
     }
 
-    /// <summary>Throws if the nodes that responded probably belong to the wrong cluster. The cluster counts as wrong if at least half of the endpoints are
-    /// unreachable and are not among its members.</summary>
+    /// <summary>Throws if the nodes that responded probably belong to the wrong cluster. The responding cluster is assumed to be the wrong one if at least half
+    /// of the configured endpoints are unreachable and missing from its member list.</summary>
     private async Task<ClusterIdVerdict> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id, string? authorization)
     {
         using CancellationTokenSource limit = new(context.Options.ConnectTimeout, context.Options.TimeProvider);
@@ -131,13 +132,13 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         HashSet<string> members = [.. cluster.Members.Select(member => AddressOf(member.Client)).OfType<string>()];
         Uri[] nonMembers = [.. silent.Where(endpoint => !members.Contains(AddressOf(endpoint)))];
 
-        // Behind a proxy, even the responding endpoints are not in the member list, so skip the check.
+        // Skip the check if even a responding endpoint is missing from the member list, which happens behind a proxy.
         if (nonMembers.Length * 2 < _seeds.Length || !responding.All(endpoint => members.Contains(AddressOf(endpoint))))
         {
             return ClusterIdVerdict.All;
         }
 
-        // A node that has just started does not know all members' client addresses yet, so some unresponsive endpoints may belong to members.
+        // An unresponsive endpoint may still belong to a member, because a node that has just started lists some members without their client addresses.
         int withoutAddress = cluster.Members.Count(member => string.IsNullOrEmpty(member.Client));
         if ((nonMembers.Length - withoutAddress) * 2 < _seeds.Length)
         {

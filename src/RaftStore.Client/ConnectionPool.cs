@@ -5,13 +5,13 @@ namespace RaftStore.Client;
 /// <summary>One HTTP handler, and the number of watches and lock waits that use it.</summary>
 internal sealed class ConnectionPool : IDisposable
 {
-    /// <summary>The limit of long-running requests per pool. A node accepts at most 448 long-running requests per connection. The HTTP handler does not open a
-    /// second connection when a node's limit is reached, so this constant must stay below 448.</summary>
+    /// <summary>The limit of long-running requests per pool. A node accepts at most 448 long-running requests per connection. This constant must stay below the
+    /// node's limit, because the HTTP handler opens no second connection when that limit is reached.</summary>
     private const int MaxLongRunning = 256;
 
     private int _longRunning;
 
-    /// <param name="maxConnections">The limit of HTTP/1.1 connections to each node.</param>
+    /// <param name="maxConnections">The maximum number of HTTP/1.1 connections to each node.</param>
     public ConnectionPool(RaftStoreClientOptions options, int maxConnections)
     {
         SocketsHttpHandler handler = new()
@@ -30,7 +30,8 @@ internal sealed class ConnectionPool : IDisposable
             KeepAlivePingDelay = TimeSpan.FromSeconds(1),
             KeepAlivePingTimeout = TimeSpan.FromSeconds(2),
 
-            // Disable the handler's spans, which would expose keys and trace every probe. HttpTransport adds the trace headers to each request.
+            // Disable the HTTP handler's own tracing, because its spans would contain key names and would include every probe. HttpTransport adds the trace
+            // headers to each request.
             ActivityHeadersPropagator = null,
         };
         handler.SslOptions = options.Tls ?? handler.SslOptions;
@@ -39,7 +40,7 @@ internal sealed class ConnectionPool : IDisposable
 
     public HttpMessageInvoker Http { get; }
 
-    /// <summary>Counts a long-running request; false if the pool is full.</summary>
+    /// <summary>Reserves a slot for a long-running request; returns false if the pool is full.</summary>
     public bool TryEnter()
     {
         if (Interlocked.Increment(ref _longRunning) <= MaxLongRunning)

@@ -65,8 +65,8 @@ internal static partial class ConnectionString
             string given = part.Groups["name"].Success ? part.Groups["name"].Value : number == 0 ? "Endpoints" : "";
             number++;
 
-            // Never print the part that follows an unquoted secret. A semicolon in the secret would split it, and the next part would be the rest of the
-            // secret.
+            // An error message must not quote the text after an unquoted secret. If the secret contains a semicolon, the text after the semicolon is still part
+            // of the secret.
             string name = Array.Find(Names, known => known.Equals(given, StringComparison.OrdinalIgnoreCase)) ?? throw Invalid(
                 followsSecret ? $"has an unknown name in part {number}. If a password contains a semicolon, put it in quotes"
                 : given.Length == 0 ? $"has no Name= in part {number}" : $"has the unknown name '{given}'. Use {string.Join(", ", Names)}");

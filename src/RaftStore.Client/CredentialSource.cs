@@ -10,7 +10,7 @@ internal sealed class CredentialSource(RaftStoreClientOptions options)
     public bool CanRefresh => options.CredentialProvider is not null;
 
     /// <summary>Returns the credentials. Concurrent callers share one call to the credential provider.</summary>
-    /// <param name="refused">Credentials that a node has refused, and that must be fetched again; null for none.</param>
+    /// <param name="refused">The credentials that a node has just refused, if any. This method then fetches new credentials.</param>
     public Task<RaftStoreCredentials?> GetAsync(Task<RaftStoreCredentials?>? refused = null)
     {
         if (_current is { IsCompletedSuccessfully: true } known && known != refused)

@@ -18,7 +18,7 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
             }
             catch (RaftStoreException e) when (e.IsTransient || e.Code == RaftStoreErrorCode.FenceFailed)
             {
-                // The lock may be lost already. Release the lock, and campaign again.
+                // This candidate may already have lost the lock. Release the lock, and campaign again.
             }
             finally
             {

@@ -15,13 +15,14 @@ internal sealed class EndpointSet(ClientContext context)
     private NodeEndpoint? _lastGood;
     private uint _turn;
 
-    /// <summary>Raised on the thread pool, one event at a time.</summary>
+    /// <summary>Raised when the connection state changes. Handlers run on the thread pool, one event at a time.</summary>
     public event Action<RaftStoreStateChangedEventArgs>? StateChanged;
 
     /// <summary>Raised when a node fails, or reports another leader or term than before.</summary>
     public event Action? Disturbed;
 
-    /// <summary>The configured endpoints, followed by the addresses that the members advertise. The array is replaced, never changed.</summary>
+    /// <summary>The configured endpoints, followed by the addresses that the members advertise. The array is never modified: each update creates a new
+    /// array.</summary>
     public NodeEndpoint[] All { get; private set; } = [.. context.Options.Endpoints.Distinct().Select(address => new NodeEndpoint(address, isSeed: true))];
 
     public ZoneAwareNodeSelector Nearby { get; } = new(context);
@@ -36,8 +37,8 @@ internal sealed class EndpointSet(ClientContext context)
 
     public bool HasHealthyNode { get; private set; } = true;
 
-    /// <summary>Chooses the node to try first. A read of keys prefers a nearby node. Other requests that need a leader go to the leader or, if none is known,
-    /// to the node that last served a request. Stale reads rotate among the nodes.</summary>
+    /// <summary>Chooses the node to try first. A read of keys prefers a nearby node. Other requests that need a leader go to the leader. If no leader is known,
+    /// such requests go to the node that last served a request. Stale reads rotate among the nodes.</summary>
     public NodeEndpoint First(ApiRequest request)
     {
         if (Nearby.Take(request, request.Avoids) is { } nearby)
@@ -89,7 +90,7 @@ internal sealed class EndpointSet(ClientContext context)
         {
             node.HeardAt = context.Now;
 
-            // A response from a proxy or from Kestrel itself does not name the node, so keep the previous report.
+            // A response from a proxy or from Kestrel itself has no node name, so keep the name, leader and term that the node last reported.
             (string? Name, string? Leader, long Term) report = name is null ? node.Report : (name, leader, term);
             if (node is { IsReachable: true, HasResponded: true } && report == node.Report)
             {
@@ -116,8 +117,8 @@ internal sealed class EndpointSet(ClientContext context)
     /// <summary>Makes later requests start at this node while no leader is known.</summary>
     public void Served(NodeEndpoint node) => (_lastGood, node.AvoidedUntil) = (node, TimeSpan.Zero);
 
-    /// <summary>Records a timeout, so that requests prefer other nodes for a while. A node that timed out may still respond to probes, but not to
-    /// requests.</summary>
+    /// <summary>Records that a request to this node timed out, so that other nodes are preferred for a while. A node that timed out may still respond to
+    /// probes, but not to requests.</summary>
     public void TimedOut(NodeEndpoint node) => node.AvoidedUntil = context.Now + AvoidanceTime;
 
     /// <summary>Opens a node's breaker.</summary>
@@ -175,8 +176,8 @@ internal sealed class EndpointSet(ClientContext context)
             node.IsHealthy = node.IsReachable && (leader is null || node.Report.Term == 0 || (node.Report.Leader is not null && node.Report.Term >= term));
         }
 
-        // A load balancer's endpoint reports the name of whichever node responded last. Advertised addresses are more reliable and come last in the list, so
-        // search from the end.
+        // A configured endpoint may be a load balancer, which looks like the leader whenever the leader sent its last response. Search from the end of the
+        // list, to prefer the addresses that the members advertise.
         _leader = leader is null ? null : reachable.LastOrDefault(node => node.IsHealthy && node.Report.Name == leader);
         Nearby.Reassess(All);
         LeaderTerm = leader is null ? LeaderTerm : term;

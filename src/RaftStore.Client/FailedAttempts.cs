@@ -14,8 +14,8 @@ internal sealed class FailedAttempts
     /// <summary>True if no node of the cluster accepted a connection in the current round of attempts.</summary>
     public bool AllUnreachableThisRound { get; private set; } = true;
 
-    /// <summary>The longest Retry-After delay of any 429 response in the current round of attempts. Retry-After is ignored on a 503, because elections take
-    /// less than a second.</summary>
+    /// <summary>The longest Retry-After delay of any 429 response in the current round of attempts. The Retry-After of a 503 response is ignored, because the
+    /// client should retry as soon as an election ends, which takes less than a second.</summary>
     public TimeSpan? RetryAfterThisRound { get; private set; }
 
     /// <summary>The latency of the slowest error response; null before the first one.</summary>
@@ -48,8 +48,8 @@ internal sealed class FailedAttempts
         }
     }
 
-    /// <summary>Creates the exception for a call that will not be retried. The exception reports the outcome "not applied", unless an attempt to write may have
-    /// succeeded.</summary>
+    /// <summary>Creates the exception for a call that will not be retried. If any attempt may have changed the store, the exception reports an unknown
+    /// outcome.</summary>
     public RaftStoreException GiveUp(ClientCall call)
     {
         if (call.Outcome == WriteOutcome.NotApplied && _lastResponse is { } response)

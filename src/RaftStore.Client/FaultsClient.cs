@@ -48,13 +48,14 @@ public sealed class FaultChange
     /// <summary>The fault applies to messages from these members to this node.</summary>
     public IReadOnlyList<string> From { get; init; } = [];
 
-    /// <summary>Whether to drop the messages that <c>To</c> and <c>From</c> select. To heal the fault, set this to false and specify no delay.</summary>
+    /// <summary>Whether to drop the messages sent to the members in <c>To</c>, and those received from the members in <c>From</c>. To restore normal delivery,
+    /// set <c>Drop</c> to false and specify no delay.</summary>
     public bool Drop { get; init; }
 
     /// <summary>The delay of the messages that <c>To</c> and <c>From</c> select, in milliseconds; at most 60,000.</summary>
     public int DelayMs { get; init; }
 
-    /// <summary>The members from which the node disconnects once. Both sides then reconnect.</summary>
+    /// <summary>The members whose connections the node closes once. Both sides then reconnect.</summary>
     public IReadOnlyList<string> Reset { get; init; } = [];
 
     /// <summary>How long each write to the log is delayed, in milliseconds; at most 600,000.</summary>

@@ -13,11 +13,12 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
     /// <summary>The server's limit of operations in a transaction.</summary>
     private const int MaxKeys = 128;
 
-    /// <summary>The size limit of a key or value in a batch. Larger items gain nothing from batching, and would delay the other gets.</summary>
+    /// <summary>The size limit of a key or value in a batch. A large key or value gains nothing from batching, and would delay the other gets in its
+    /// batch.</summary>
     private const int MaxItemBytes = 8 << 10;
 
-    /// <summary>The size limit of a batch's response. A batch that exceeds this limit fails on purpose, because separate gets read large values
-    /// faster.</summary>
+    /// <summary>The size limit of a batch's response. If the response is larger, the batch fails and its gets are sent separately, which is faster for large
+    /// values.</summary>
     private const int MaxResponseBytes = 2 * MaxKeys * MaxItemBytes;
 
     /// <summary>How long batching is paused after a get returns a large value, or after a batch fails.</summary>
@@ -80,7 +81,8 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         }
     }
 
-    /// <summary>Called when a request finishes: takes the queued gets as the next request, or lowers the in-flight count if none are queued.</summary>
+    /// <summary>Dequeues the next batch of gets when a request finishes. If no gets are queued, this method decrements the number of requests in
+    /// flight.</summary>
     /// <returns>The gets to send now; null if there are none.</returns>
     private List<Waiter>? Leave(bool pauses)
     {
@@ -118,7 +120,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
                 .WithJson(gets, ApiJson.Default.TransactionRequest);
             request = request with { IsBackground = true, IsKeyRead = true, MaxResponseBytes = MaxResponseBytes };
 
-            // Use only half of the remaining time, so that the gets can still be sent separately if the batch fails.
+            // Give the batch only half of the remaining timeout, to leave time for sending the gets separately if it fails.
             TimeSpan timeout = Left(batch[0].StartedAt) / 2;
             ApiResponse response = await runner.RunAsync(request, timeout, CancellationToken.None).ConfigureAwait(false);
             IReadOnlyList<OperationResponse> results = response.Read(ApiJson.Default.TransactionResponse).Responses;
@@ -136,7 +138,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         }
     }
 
-    /// <summary>A queued get. The task's result is true if the batch succeeded, in which case <see cref="Entry"/> is set.</summary>
+    /// <summary>A queued get. If the get's batch succeeds, <see cref="Entry"/> is set and the task completes with true.</summary>
     private sealed class Waiter(StoreBytes key, TimeSpan startedAt) : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public StoreBytes Key => key;

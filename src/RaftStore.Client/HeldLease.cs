@@ -1,15 +1,17 @@
 namespace RaftStore.Client;
 
-/// <summary>A lease that this process renews: a plain lease, or a claim on a lock. The client tracks the lease's expiry by its own clock only after
-/// <see cref="TryActivateAsync"/>. Until the lease is handed to a caller, only the server decides when it ends.</summary>
-/// <remarks>Thread-safe. The TTL is counted from when a renewal was sent, because the server cannot have applied the renewal earlier.</remarks>
+/// <summary>A lease that this process renews: either a plain lease, or the lease of a lock's holder or waiter. <see cref="TryActivateAsync"/> activates the
+/// lease just before it is handed to the caller. From then on, the client tracks the lease's expiry with its own clock. Before activation, only the server can
+/// declare the lease expired.</summary>
+/// <remarks>Thread-safe. The client starts counting the TTL when it sends a renewal, so its count never starts later than the server's.</remarks>
 internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
 {
-    /// <summary>How long before its expiry a lease is reported lost, as a fraction of the TTL. This margin allows for clock drift, and gives the holder time to
-    /// stop.</summary>
+    /// <summary>How long before its expiry a lease is reported lost, as a fraction of the TTL. Reporting the loss early allows for clock drift, and gives the
+    /// lease's holder time to stop.</summary>
     private const double Margin = 0.05;
 
-    /// <summary>The remaining TTL that a lease needs to survive a failover: the longest election at default settings, plus finding the new leader.</summary>
+    /// <summary>How much of its TTL a lease must have left to survive a failover. This time covers the longest election at default settings, plus the search
+    /// for the new leader.</summary>
     private static readonly TimeSpan FailoverTime = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(100);
@@ -58,7 +60,7 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
         }
     }
 
-    /// <summary>The time until the lease is lost. The remaining time is unlimited until <see cref="TryActivateAsync"/> succeeds.</summary>
+    /// <summary>The time until the lease is lost; <see cref="TimeSpan.MaxValue"/> if the lease has not been activated yet.</summary>
     public TimeSpan Remaining
     {
         get
@@ -94,8 +96,8 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
         }
     }
 
-    /// <summary>Stops renewing, and cancels <see cref="Lost"/> on a new thread. A dedicated thread lets the cancellation callbacks block, and runs them even if
-    /// the thread pool is starved.</summary>
+    /// <summary>Stops renewing the lease, and cancels the <see cref="Lost"/> token on a new thread. On their own thread, the cancellation callbacks can safely
+    /// block, and do not depend on a thread pool that may be starved.</summary>
     public void Lose(string reason)
     {
         if (TryEnd(out bool wasActive))
@@ -166,8 +168,8 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
         }
     }
 
-    /// <summary>Sets the timer. A lease is renewed three times per TTL. An active lease is renewed more often if that is needed to survive an
-    /// election.</summary>
+    /// <summary>Sets the timer. A lease is renewed three times per TTL. An active lease with a short TTL is renewed more often, so that it has enough time left
+    /// to survive an election.</summary>
     private void Schedule(TimeSpan atLeast)
     {
         lock (_gate)

@@ -9,8 +9,8 @@ namespace RaftStore.Client;
 /// <remarks>Thread-safe. Short requests use HTTP/1.1, which costs less CPU time. Watches, lock waits and renewals share HTTP/2 connections.</remarks>
 internal sealed class HttpTransport : IDisposable
 {
-    /// <summary>Short requests wait for a connection if this many connections to the node are in use. Lease renewals and probes have separate connection pools,
-    /// so this limit does not delay them.</summary>
+    /// <summary>The connection limit per node. Above the limit, a short request waits for a free connection. Lease renewals and probes have separate connection
+    /// pools, so this limit does not delay them.</summary>
     private const int MaxConnectionsPerNode = 256;
 
     private static readonly UriCreationOptions AsWritten = new() { DangerousDisablePathAndQueryCanonicalization = true };
@@ -47,7 +47,8 @@ internal sealed class HttpTransport : IDisposable
         }
     }
 
-    /// <summary>Sends the request once. The attempt ends when this method returns, unless the response is a stream. Errors are returned, not thrown.</summary>
+    /// <summary>Sends the request once. If the response is a stream, the attempt stays active after this method returns. Errors are returned, not
+    /// thrown.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<AttemptResult> SendAsync(NodeEndpoint node, CallAttempt attempt)
     {
@@ -120,8 +121,8 @@ internal sealed class HttpTransport : IDisposable
         return bytes[..length];
     }
 
-    /// <summary>Tries HTTP/2 first. Without TLS, the protocol cannot be negotiated. If HTTP/2 fails on a new endpoint, this method retries with
-    /// HTTP/1.1.</summary>
+    /// <summary>Tries HTTP/2 first. Without TLS, client and server cannot negotiate the HTTP version. If HTTP/2 fails on a new endpoint, this method retries
+    /// with HTTP/1.1.</summary>
     private async Task<HttpResponseMessage> SendMultiplexedAsync(NodeEndpoint node, CallAttempt attempt)
     {
         HttpMessageInvoker http = (attempt.Call.Request.IsLongRunning ? attempt.Pool = EnterPool() : _control).Http;
@@ -138,7 +139,7 @@ internal sealed class HttpTransport : IDisposable
             }
             catch (HttpRequestException e) when (node.SpeaksHttp2 != true && !AttemptResult.NeverConnected(e, isCancelled: false))
             {
-                // Try HTTP/1.1. If the node is dead, HTTP/1.1 fails too, and SpeaksHttp2 stays unchanged.
+                // Try HTTP/1.1. If HTTP/1.1 fails too, the node may be dead, so do not record that it lacks HTTP/2.
             }
         }
 
@@ -197,8 +198,8 @@ internal sealed class HttpTransport : IDisposable
 }
 
 /// <summary>The body of one write attempt. This class tracks whether sending has started, because an unsent write is safe to retry.</summary>
-/// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/> over HTTP/1.1, both covered by tests. Nothing is sent while
-/// <see cref="Began"/> is false, because the handler buffers the headers until the content is serialized. The handler automatically resends a request after a
+/// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/> over HTTP/1.1, both covered by tests. The handler buffers the request
+/// headers until it serializes the content, so nothing has been sent while <see cref="Began"/> is false. The handler automatically resends a request after a
 /// pooled connection fails, but only if the request has no content. A DELETE is given empty content so that the handler never resends it.</remarks>
 internal sealed class SendTrackingContent(ReadOnlyMemory<byte> body) : HttpContent
 {

@@ -4,7 +4,7 @@ namespace RaftStore.Client;
 /// <c>kvctl elect</c> does.</summary>
 public interface IElectionClient
 {
-    /// <summary>Waits until this process is the leader. The wait continues during cluster outages. Candidates are elected in order.</summary>
+    /// <summary>Waits until this process is the leader. The wait continues during cluster outages. Candidates are elected first come, first served.</summary>
     /// <param name="name">The election's name.</param>
     /// <param name="value">The value to publish once elected, such as this process's address.</param>
     /// <param name="options">The TTL and the label; null for the defaults.</param>

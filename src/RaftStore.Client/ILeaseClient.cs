@@ -16,7 +16,7 @@ public interface ILeaseClient
     /// <param name="cancellationToken">Cancels the call, not the lease.</param>
     Task<ILeaseHandle> HoldAsync(TimeSpan ttl, CancellationToken cancellationToken = default);
 
-    /// <summary>Renews a lease once. The revisions of the lease's keys do not change.</summary>
+    /// <summary>Renews a lease once. A renewal does not change the revisions of the lease's keys.</summary>
     /// <returns>Null if the lease does not exist or has ended.</returns>
     Task<LeaseStatus?> KeepAliveAsync(long id, CancellationToken cancellationToken = default);
 
@@ -48,7 +48,7 @@ public interface ILeaseHandle : IAsyncDisposable
 /// <param name="Ttl">How long the lease lives after each renewal.</param>
 public sealed record LeaseStatus(long Id, TimeSpan Ttl)
 {
-    /// <summary>The remaining time to live, overestimated by up to a second. Null unless this status comes from reading the lease.</summary>
+    /// <summary>The remaining time to live, overestimated by up to a second. Only a read of the lease returns this value; otherwise it is null.</summary>
     public TimeSpan? Remaining { get; init; }
 
     /// <summary>The lease's keys, in byte order; null unless they were requested.</summary>

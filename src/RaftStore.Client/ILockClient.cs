@@ -7,8 +7,8 @@ public interface ILockClient
 {
     /// <summary>Acquires a lock, and holds it until the result is disposed of. A call that is cancelled or times out leaves the lock's queue.</summary>
     /// <param name="name">The lock's name.</param>
-    /// <param name="wait">How long to wait for the lock, even if the cluster is down. Zero does not wait; <see cref="Timeout.InfiniteTimeSpan"/> has no
-    /// limit.</param>
+    /// <param name="wait">How long to wait for the lock, even if the cluster is down. Pass zero for no wait, or <see cref="Timeout.InfiniteTimeSpan"/> to wait
+    /// indefinitely.</param>
     /// <param name="options">The TTL and the label; null for the defaults.</param>
     /// <param name="cancellationToken">Cancels the wait, not the lock.</param>
     /// <returns>Null if the lock was not granted before the wait ended.</returns>
@@ -19,8 +19,8 @@ public interface ILockClient
 /// <summary>A lock that this process holds and renews. Disposing of the handle releases the lock. Disposal is idempotent, and never throws.</summary>
 public interface ILockHandle : IAsyncDisposable
 {
-    /// <summary>The fencing token. Send the token with every write that the lock protects. The token stops a paused process from writing after somebody else
-    /// has acquired the lock.</summary>
+    /// <summary>The fencing token. Send the token with every write that the lock protects. The store then refuses a late write from a process that has lost the
+    /// lock, for example during a pause.</summary>
     Fence Fence { get; }
 
     /// <summary>The id of the lock's lease. Keys attached to this lease are deleted when the lock is released or expires.</summary>

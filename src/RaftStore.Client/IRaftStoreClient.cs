@@ -36,7 +36,7 @@ public interface IRaftStoreClient : IAsyncDisposable, IDisposable
     Task<DeleteResult> DeleteAsync(StoreBytes key, DeleteOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Deletes every key of a range in one revision.</summary>
-    /// <exception cref="ArgumentException">The range is <see cref="KeyRange.All"/>, or the options have a condition.</exception>
+    /// <exception cref="ArgumentException">The range covers all keys (<see cref="KeyRange.All"/>), or the options specify a write condition.</exception>
     Task<DeleteResult> DeleteRangeAsync(KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Runs a transaction. <see cref="TxnBuilder.CommitAsync"/> calls this method.</summary>
@@ -47,14 +47,14 @@ public interface IRaftStoreClient : IAsyncDisposable, IDisposable
     /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.Compacted"/>: the revision was compacted before the listing ended.</exception>
     IAsyncEnumerable<ListPage> ListPagesAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default);
 
-    /// <summary>Counts the keys of a range. All options except the revision and the consistency are ignored.</summary>
+    /// <summary>Counts the keys of a range. Of the list options, a count uses only the revision and the consistency.</summary>
     Task<long> CountAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Returns every change to a range once and in order, until the caller stops. If a node fails, the watch continues on another node without
     /// missing a change. While no node responds, the watch waits (see <see cref="WatchOptions.MaxOutage"/>) and <see cref="StateChanged"/> is raised.</summary>
     /// <remarks>The watch begins when this method is called, not when its result is enumerated. The watch is guaranteed to report every write that this client
-    /// makes after the call. To avoid missing a write by another client, list the range and set <see cref="WatchOptions.FromRevision"/>, or use
-    /// <c>FollowAsync</c>.</remarks>
+    /// makes after the call. A watch that is just starting may miss another client's write. To avoid that gap, use <c>FollowAsync</c>, or list the range first
+    /// and set <see cref="WatchOptions.FromRevision"/>.</remarks>
     /// <exception cref="RaftStoreException">The watch could not be started, or the next changes have been compacted
     /// (<see cref="RaftStoreErrorCode.Compacted"/>).</exception>
     IAsyncEnumerable<WatchUpdate> WatchAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default);
@@ -72,7 +72,7 @@ public enum RaftStoreConnectionState
     /// <summary>At least one node is reachable and knows which node is the leader.</summary>
     Connected,
 
-    /// <summary>Nodes respond, but none knows a leader. Only stale reads succeed.</summary>
+    /// <summary>Some nodes are reachable, but none of them knows of a leader. Only stale reads succeed.</summary>
     NoLeader,
 
     /// <summary>No node responds. The client keeps probing all nodes.</summary>
@@ -82,9 +82,9 @@ public enum RaftStoreConnectionState
 /// <summary>A change of <see cref="IRaftStoreClient.State"/>.</summary>
 public sealed class RaftStoreStateChangedEventArgs(RaftStoreConnectionState previous, RaftStoreConnectionState state) : EventArgs
 {
-    /// <summary>The state before the change.</summary>
+    /// <summary>The previous connection state.</summary>
     public RaftStoreConnectionState Previous { get; } = previous;
 
-    /// <summary>The state after the change.</summary>
+    /// <summary>The new connection state.</summary>
     public RaftStoreConnectionState State { get; } = state;
 }

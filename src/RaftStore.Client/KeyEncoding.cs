@@ -4,7 +4,7 @@ using System.Text.Unicode;
 
 namespace RaftStore.Client;
 
-/// <summary>Encodes keys for use in request URLs. A key uses the plain form, <c>/v1/kv/a/b</c>, unless a proxy might alter that path. A key that a proxy might
+/// <summary>Encodes keys for use in request URLs. Normally the key is part of the URL path, as in <c>/v1/kv/a/b</c>. A key that a proxy might
 /// alter is sent as base64url in the <c>key64</c> parameter.</summary>
 /// <remarks>Proxies may remove <c>.</c> and <c>..</c> segments, merge empty segments, reject or rewrite control characters and backslashes, and re-encode bytes
 /// that are not UTF-8.

@@ -14,7 +14,7 @@ public readonly record struct KeyRange
         Key,
     }
 
-    /// <summary>The range of all keys. Delete operations reject this range.</summary>
+    /// <summary>The range of all keys. To prevent accidents, this range cannot be deleted.</summary>
     public static KeyRange All => default;
 
     /// <summary>The lowest key of the range; empty for no limit.</summary>
@@ -31,7 +31,7 @@ public readonly record struct KeyRange
     /// <summary>The keys that begin with <paramref name="prefix"/>; an empty prefix is every key.</summary>
     public static KeyRange Prefix(StoreBytes prefix)
     {
-        // The range ends at the prefix with its last byte incremented. Trailing 0xFF bytes cannot be incremented, so they are removed first.
+        // To get the end of the range, increment the last byte of the prefix. Trailing 0xFF bytes cannot be incremented, so they are removed first.
         ReadOnlySpan<byte> stem = prefix.Span.TrimEnd(byte.MaxValue);
         return prefix.IsEmpty ? All : new(RangeKind.Prefix, prefix, stem.IsEmpty ? [] : (byte[])[.. stem[..^1], (byte)(stem[^1] + 1)]);
     }
@@ -51,7 +51,7 @@ public readonly record struct KeyRange
     internal KeyRange ForDeletion(string parameter) =>
         IsEverything ? throw new ArgumentException("A range deletion needs a prefix, a start or an end.", parameter) : this;
 
-    /// <summary>Sets this range on a transaction's comparison or operation.</summary>
+    /// <summary>Returns a copy of a transaction's comparison or operation that selects this range.</summary>
     internal T ApplyTo<T>(T operation)
         where T : KeySelector => _kind switch
         {

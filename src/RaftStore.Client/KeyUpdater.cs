@@ -7,8 +7,8 @@ namespace RaftStore.Client;
 /// <remarks>Thread-safe.</remarks>
 internal sealed class KeyUpdater
 {
-    /// <summary>The longest time that an update stays queued. Without this time limit, an update during an outage would wait for every earlier update to
-    /// fail.</summary>
+    /// <summary>The longest time that an update stays queued. The time is limited because, during an outage, each update would otherwise wait for all earlier
+    /// updates to fail.</summary>
     private static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(10);
 
     private static readonly ConditionalWeakTable<IRaftStoreClient, KeyUpdater> OfClient = [];

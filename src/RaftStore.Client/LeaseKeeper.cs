@@ -5,14 +5,14 @@ namespace RaftStore.Client;
 /// <remarks>Thread-safe.</remarks>
 internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
 {
-    /// <summary>How long disposal waits for a release. The timeout is long enough for an election, and is measured on the system clock.</summary>
+    /// <summary>How long disposal waits for a lease to be revoked, measured on the system clock. The timeout leaves time for a leader election.</summary>
     public static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a cancelled call waits for its lease to be revoked. After this time, the revocation continues in the background.</summary>
+    /// <summary>How long a cancelled call waits for its lease to be revoked. A slower revocation continues in the background.</summary>
     private static readonly TimeSpan AbandonTimeout = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The longest sleep of the thread that reports lost leases. A new lease has at least 450 ms left (45 % of the minimum TTL), so it cannot expire
-    /// during one sleep.</summary>
+    /// <summary>The longest sleep of the thread that reports lost leases. A lease that is created while the thread sleeps cannot expire unnoticed, because it
+    /// has at least 450 ms left (45 % of the minimum TTL).</summary>
     private static readonly TimeSpan MaxSleep = TimeSpan.FromMilliseconds(250);
 
     private readonly HashSet<HeldLease> _leases = [];

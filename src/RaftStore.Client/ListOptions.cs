@@ -21,12 +21,12 @@ public sealed class ListOptions
     /// <summary>The revision of the store to list; null for the newest. All pages show the same revision.</summary>
     public long? Revision { get; init; }
 
-    /// <summary>How recent the first page must be. The other pages show the same revision.</summary>
+    /// <summary>How recent the first page must be. Later pages are read at the first page's revision.</summary>
     public ReadConsistency Consistency { get; init; }
 }
 
 /// <summary>A whole listing.</summary>
-/// <param name="Revision">The revision of the listing. To miss no change, watch from this revision plus one.</param>
+/// <param name="Revision">The revision of the listing. To see every later change, start a watch at the next revision.</param>
 /// <param name="Entries">The entries, in the requested order.</param>
 public sealed record ListResult(long Revision, IReadOnlyList<StoreEntry> Entries);
 

@@ -4,17 +4,17 @@ using System.Text.Json;
 namespace RaftStore.Client;
 
 /// <summary>Reads one listing as a stream. If the connection breaks, the listing continues after the last key, at the same revision, on any node.</summary>
-/// <remarks>Streaming works even if the store keeps no history, because the node retains the listing's revision until the request ends.</remarks>
+/// <remarks>The node retains the listing's revision until the request ends, so streaming works even if the store keeps no history.</remarks>
 internal static class ListStream
 {
-    /// <summary>A page is full once its keys and values total this many bytes.</summary>
+    /// <summary>The total size of keys and values, in bytes, at which a page is full.</summary>
     private const int MaxPageBytes = 4 << 20;
 
     /// <summary>Maximum number of consecutive connections that break before delivering an entry.</summary>
     private const int MaxEmptyAttempts = 3;
 
     /// <summary>Returns the entries in pages. There is always at least one page, which may be empty.</summary>
-    /// <exception cref="RaftStoreException">No node sent the remaining entries in time, or the revision is compacted.</exception>
+    /// <exception cref="RaftStoreException">The listing timed out before its end, or its revision has been compacted.</exception>
     public static async IAsyncEnumerable<ListPage> RunAsync(
         RequestRunner runner, KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken caller)
     {
@@ -28,7 +28,7 @@ internal static class ListStream
             revision ??= head.Revision;
             (string? Text, bool IsBroken) line = default;
 
-            // If the node dies, a proxy may truncate the response without an error, even in the middle of a line.
+            // If the node behind a proxy dies, the response may end in the middle of a line without any error.
             long? missing = head.Number("RaftStore-Count");
             while (count != options.Limit && (line = await ReadLineAsync(runner, body, caller).ConfigureAwait(false)).Text is { } text
                 && (missing is null || text.EndsWith('}')))

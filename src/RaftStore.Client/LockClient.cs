@@ -1,11 +1,11 @@
 namespace RaftStore.Client;
 
-/// <summary>Acquires a lock in two steps. The first step creates a lease that holds either the lock or a place in the lock's queue. This class calls that lease
-/// a claim. The client keeps renewing the lease, and revokes it to release the lock or leave the queue. The second step waits for the lock, using a read that
-/// any node can serve.</summary>
+/// <summary>Acquires a lock in two steps. The first step creates a claim: a lease that holds either the lock or a place in the lock's queue. The client keeps
+/// renewing the lease, and revokes it to release the lock or leave the queue. The second step waits for the lock, using a read that any node can
+/// serve.</summary>
 internal sealed class LockClient(ClientContext context, RequestRunner runner, LeaseKeeper keeper) : ILockClient
 {
-    /// <summary>How long one request waits for the lock. The wait is shorter than the idle timeouts of common proxies.</summary>
+    /// <summary>How long one request waits for the lock. Each request ends before a typical proxy would close the idle connection.</summary>
     private static readonly TimeSpan PollTime = TimeSpan.FromSeconds(20);
 
     public async Task<ILockHandle?> TryAcquireAsync(string name, TimeSpan wait, LockOptions? options = null, CancellationToken cancellationToken = default)
@@ -23,7 +23,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
             {
                 (HeldLease? claim, long token) = await keeper.CreateAsync(request, options.Ttl, ReadClaim, cancellationToken).ConfigureAwait(false);
 
-                // The next lock request needs a new owner name, because this request's lease may not be revoked yet.
+                // Use a new owner name for the next lock request, because the lease with the old name may still exist.
                 request = null;
                 if (claim is not null && await HoldAsync(name, claim, token, Left(), cancellationToken).ConfigureAwait(false) is { } held)
                 {

@@ -38,8 +38,8 @@ public sealed class MaintenanceClient
     }
 
     /// <summary>Raises the revision above all revisions of another store, and drops all history. Call this method before migrating clients to RaftStore. A
-    /// client that then asks for a revision from the old store gets a "compacted" error.</summary>
-    /// <param name="aboveRevision">The other store's last known revision; 0 if unknown.</param>
+    /// migrated client gets a "compacted" error if it asks for a revision of the old store.</summary>
+    /// <param name="aboveRevision">The last known revision of the store that clients migrate from; 0 if unknown.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The store's new revision.</returns>
     /// <exception cref="RaftStoreException">Status 400: the revision would exceed 2^50. Status 503: a member has not been upgraded.</exception>
@@ -92,9 +92,9 @@ public sealed class MaintenanceClient
     /// <param name="maxBytes">The limit on the bytes of current keys and values; null for none.</param>
     /// <param name="maxKeys">The limit on the number of keys; null for none.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>The new quota and the prefix's current usage. The usage may exceed the new limits.</returns>
+    /// <returns>The new quota and the prefix's current usage. A prefix may already hold more than its new quota allows.</returns>
     /// <exception cref="RaftStoreException">Status 400: neither limit was given, or the prefix is too long. Status 409: the cluster has too many quotas. Status
-    /// 503: an upgrade is not finalized.</exception>
+    /// 503: a rolling upgrade has not been finalized yet.</exception>
     public Task<PrefixQuotaInfo> SetQuotaAsync(StoreBytes prefix, long? maxBytes, long? maxKeys = null, CancellationToken cancellationToken = default) =>
         SendAsync(
             WriteQuota(HttpMethod.Put, prefix).WithJson(new(maxBytes, maxKeys), ApiJson.Default.SetQuotaRequest), ApiJson.Default.PrefixQuotaInfo,

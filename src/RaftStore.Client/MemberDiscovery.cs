@@ -6,11 +6,11 @@ internal sealed class MemberDiscovery : IDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
 
-    /// <summary>The delay before a refresh after a failure or an election. This delay is also the initial backoff while a member's address is
-    /// unknown.</summary>
+    /// <summary>How soon the member list is refreshed after a failure or an election. While a member's address is unknown, refreshes repeat with a backoff that
+    /// starts at this value.</summary>
     private static readonly TimeSpan SoonDelay = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The client logs one warning if it has found no member in its own zone by the time the refresh backoff reaches this value.</summary>
+    /// <summary>The refresh backoff at which the client warns, once, that it has found no member in its own zone.</summary>
     private static readonly TimeSpan ZoneWarningDelay = 8 * SoonDelay;
 
     private readonly object _gate = new();
@@ -21,7 +21,7 @@ internal sealed class MemberDiscovery : IDisposable
     private TimeSpan _delay = SoonDelay;
     private bool _hasWarned;
 
-    /// <summary>When the next refresh begins; null before <see cref="StartAsync"/>. During a refresh, this field holds a time in the past.</summary>
+    /// <summary>When the next refresh begins; null before <see cref="StartAsync"/>. While a refresh is running, its due time stays in this field.</summary>
     private TimeSpan? _dueAt;
 
     public MemberDiscovery(ClientContext context, RequestRunner runner)
@@ -45,7 +45,7 @@ internal sealed class MemberDiscovery : IDisposable
         return _first.Task;
     }
 
-    /// <summary>Refreshes soon, because the members may have changed.</summary>
+    /// <summary>Schedules an early refresh of the member list, because the members may have changed.</summary>
     public void Hurry()
     {
         lock (_gate)
@@ -77,7 +77,7 @@ internal sealed class MemberDiscovery : IDisposable
                 .Where(address => RaftStoreClientOptions.IsEndpoint(address) && address!.Scheme == scheme).OfType<Uri>()];
             bool isComplete = cluster.Leader is not null && cluster.Members.All(member => !string.IsNullOrEmpty(member.Client));
 
-            // A node without a leader may know only some addresses, so keep the old addresses if its list is incomplete.
+            // A node that has no leader may not know every member's address. If the member list is incomplete, keep the old addresses too.
             _runner.Advertise(isComplete ? addresses : [.. addresses.Union(_runner.Endpoints.All.Select(node => node.Address))], cluster.Members);
 
             // The members of a new cluster publish their zones just after the first election.

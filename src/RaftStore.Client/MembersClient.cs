@@ -1,9 +1,9 @@
 namespace RaftStore.Client;
 
 /// <summary>Changes the members and the leader of the cluster. Thread-safe.</summary>
-/// <remarks>Specify a member by its id or its name. Every call except a repair returns when the change is done. A refused call throws
-/// <see cref="RaftStoreException"/> with status 404 or 409 and the reason, and changes nothing. The response has the member's id, and a warning if the
-/// cluster no longer survives the loss of some zone.</remarks>
+/// <remarks>Specify a member by its id or its name. All methods except <c>RepairAsync</c> wait until the change is complete. A refused call throws
+/// <see cref="RaftStoreException"/> with status 404 or 409 and the reason, and changes nothing. The response has the member's id. The response also has a
+/// warning if the loss of one zone would now cost the cluster its quorum.</remarks>
 public sealed class MembersClient
 {
     private const string MembersTarget = "/v1/cluster/members";
@@ -18,7 +18,7 @@ public sealed class MembersClient
     /// <param name="peer">The host:port that other members dial.</param>
     /// <param name="client">The URL that clients use, if known.</param>
     /// <param name="promote">If false, the member remains a learner until <see cref="PromoteAsync"/> is called.</param>
-    /// <param name="force">Adds the member even if no node, or the wrong node, responds at <paramref name="peer"/>.</param>
+    /// <param name="force">Adds the member even if its peer address is unreachable or belongs to another node.</param>
     /// <param name="zone">The new member's zone, until the node reports its own <c>--zone</c>.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<MemberChangeResponse> AddAsync(string name, string peer, string? client = null, bool promote = true, bool force = false,
@@ -29,11 +29,11 @@ public sealed class MembersClient
     public Task<MemberChangeResponse> PromoteAsync(string member, CancellationToken cancellationToken = default)
         => ChangeAsync(ApiRequest.Write(HttpMethod.Post, $"{Target(member)}/promote"), cancellationToken);
 
-    /// <summary>Changes a member's addresses. An address that is null remains unchanged.</summary>
+    /// <summary>Changes a member's addresses. Pass null to leave an address unchanged.</summary>
     /// <param name="member">The member's id or name.</param>
     /// <param name="peer">The host:port that other members dial.</param>
     /// <param name="client">The URL that clients use.</param>
-    /// <param name="force">Changes the addresses even if another node responds at <paramref name="peer"/>.</param>
+    /// <param name="force">Changes the addresses even if another node responds at the new peer address.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<MemberChangeResponse> UpdateAsync(string member, string? peer, string? client, bool force = false,
         CancellationToken cancellationToken = default)
@@ -53,7 +53,7 @@ public sealed class MembersClient
     /// <param name="member">The id or name of the member that leaves.</param>
     /// <param name="name">The new member's name.</param>
     /// <param name="peer">The host:port at which other members reach the new member.</param>
-    /// <param name="force">Replaces the member even if an unrelated node responds at <paramref name="peer"/>.</param>
+    /// <param name="force">Replaces the member even if an unrelated node responds at the new peer address.</param>
     /// <param name="zone">The new member's zone, until the node reports its own <c>--zone</c>. If null, the old member's zone is used.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<MemberChangeResponse> ReplaceAsync(string member, string name, string peer, bool force = false, string? zone = null,
@@ -63,7 +63,8 @@ public sealed class MembersClient
     /// <summary>Replaces a quarantined member's state with the leader's, and waits briefly for the repair to finish. The repair continues in the background;
     /// call again to see its progress.</summary>
     /// <param name="member">The member's id or name.</param>
-    /// <param name="trustState">True to keep the member's own state, unless a majority of the cluster disagrees with that state.</param>
+    /// <param name="trustState">True to keep the quarantined member's state instead of replacing it, unless a majority of the cluster disagrees with that
+    /// state.</param>
     /// <param name="cancellationToken">Cancels the call, not the repair.</param>
     public async Task<RepairProgress> RepairAsync(string member, bool trustState = false, CancellationToken cancellationToken = default)
     {
@@ -81,9 +82,10 @@ public sealed class MembersClient
         return (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.TransferLeadershipResponse).Leader ?? "";
     }
 
-    /// <summary>Finalizes a rolling upgrade: raises the rules version to the newest that the members support. Older builds cannot run in the cluster
-    /// afterwards. Repeating the call changes nothing.</summary>
-    /// <exception cref="RaftStoreException">Status 409: a member is down or not upgraded. Status 404: the responding node predates this call.</exception>
+    /// <summary>Finalizes a rolling upgrade: raises the rules version to the newest that the members support. After finalization, older builds can no longer
+    /// run in the cluster. Repeating the call changes nothing.</summary>
+    /// <exception cref="RaftStoreException">Status 409: a member is down or not upgraded. Status 404: the responding node's version is too old to support
+    /// finalization.</exception>
     public async Task<FinalizeUpgradeResponse> FinalizeUpgradeAsync(CancellationToken cancellationToken = default)
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/cluster/finalize").WithJson(new(), ApiJson.Default.FinalizeUpgradeRequest);

@@ -12,7 +12,7 @@ internal sealed class NodeEndpoint(Uri address, bool isSeed)
 
     public bool IsSeed { get; } = isSeed;
 
-    /// <summary>Whether requests may be sent here. An advertised address must first respond to a probe.</summary>
+    /// <summary>Whether requests may be sent here. An address that a member advertises is used only after it has responded to a probe.</summary>
     public bool IsVerified { get; set; } = isSeed;
 
     /// <summary>False while the node's circuit breaker is open.</summary>
@@ -23,7 +23,7 @@ internal sealed class NodeEndpoint(Uri address, bool isSeed)
 
     public bool HasResponded { get; set; }
 
-    /// <summary>The node's name, leader and term in its last response. The term is 0 if unknown.</summary>
+    /// <summary>The node's name, leader and term in its last response. An unknown Raft term is 0.</summary>
     public (string? Name, string? Leader, long Term) Report { get; set; }
 
     public TimeSpan HeardAt { get; set; } = TimeSpan.FromTicks(-1);

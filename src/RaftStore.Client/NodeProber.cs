@@ -5,8 +5,8 @@ namespace RaftStore.Client;
 /// <remarks><see cref="Run"/> is called by one thread at a time.</remarks>
 internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, HttpTransport transport, AttemptTimeoutMonitor monitor)
 {
-    /// <summary>The base timeout of a probe. Twice the duration of the previous probe is added to this timeout. A node is marked as failed if its probe times
-    /// out while other nodes respond.</summary>
+    /// <summary>The base timeout of a probe. The actual timeout is the base timeout plus twice the duration of the previous probe. A node is marked as failed
+    /// if its probe times out while other nodes respond.</summary>
     private static readonly TimeSpan SilenceTime = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
@@ -14,15 +14,15 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
     /// <summary>The probe interval while the client's requests are getting no response.</summary>
     private static readonly TimeSpan UrgentInterval = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>While no leader is known, the client probes the nodes at every timer tick, for at most this long. An election normally finishes within this
-    /// time.</summary>
+    /// <summary>The time within which an election normally finishes. While no leader is known, the client probes the nodes at every timer tick, for at most
+    /// this long.</summary>
     private static readonly TimeSpan ElectionTime = TimeSpan.FromSeconds(5);
 
     /// <summary>The probe interval for failed nodes, and for nodes that are streaming a response to this client.</summary>
     private static readonly TimeSpan BackgroundInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>The maximum probe interval for an address that a member advertises. Probes back off, because the client may never be able to reach the
-    /// address.</summary>
+    /// <summary>The maximum probe interval for an address that a member advertises. The probe interval grows because an advertised address may be permanently
+    /// unreachable from this client.</summary>
     private static readonly TimeSpan MaxInterval = TimeSpan.FromSeconds(30);
 
     private TimeSpan _stalledSince;

@@ -9,8 +9,8 @@ public sealed class PutOptions
     /// <summary>Whether to return the replaced version.</summary>
     public bool WithPrevious { get; init; }
 
-    /// <summary>Makes your own retries safe, even from another process: for 10 minutes, a write with the same idempotency key returns the first result. Use 1
-    /// to 64 visible ASCII characters. You need not set this for the client's automatic retries.</summary>
+    /// <summary>Makes your own retries safe, even from another process: for 10 minutes, a write with the same idempotency key returns the first result. An
+    /// idempotency key has 1 to 64 visible ASCII characters. The client's automatic retries do not require you to set an idempotency key.</summary>
     public string? IdempotencyKey { get; init; }
 
     /// <summary>The lock that must still be held when the write is applied; null for none. If the lock is no longer held, the write fails with

@@ -54,12 +54,12 @@ public static class RaftStoreClientExtensions
         client.DeleteRangeAsync(range, options: null, cancellationToken);
 
     /// <summary>Changes a JSON value atomically: reads the key, and writes the result of <paramref name="update"/> unless the key has changed meanwhile.
-    /// Retries after a conflict until it succeeds or is cancelled. The key keeps its lease or its remaining TTL.</summary>
+    /// Retries after a conflict until it succeeds or is cancelled. An update preserves the key's lease or remaining TTL.</summary>
     /// <param name="client">The client.</param>
     /// <param name="key">The key.</param>
     /// <param name="type">The value's type.</param>
-    /// <param name="update">Computes the new value from the current value, which is <c>default</c> if the key does not exist. The function may run several
-    /// times, so it must have no side effects.</param>
+    /// <param name="update">Computes the new value from the current value. If the key does not exist, the function receives <c>default</c>. The function may
+    /// run several times, so it must have no side effects.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The entry that was written.</returns>
     public static Task<Entry<T>> UpdateAsync<T>(
@@ -130,12 +130,13 @@ public static class RaftStoreClientExtensions
         client.WatchAsync(KeyRange.Only(key), options, cancellationToken);
 
     /// <summary>Returns the keys with a prefix as they are now, and again after each revision that changes them. A view never shows half a transaction.
-    /// After the first view, outages do not end the sequence. If the history was compacted meanwhile, the next view skips to the present.</summary>
-    /// <exception cref="RaftStoreException">The first listing failed, or the client may no longer read the keys.</exception>
+    /// Once the first view has been returned, the enumeration survives cluster outages. If the missed changes have been compacted, the next view shows the
+    /// current state.</summary>
+    /// <exception cref="RaftStoreException">The initial read of the keys failed, or the client has lost permission to read them.</exception>
     public static IAsyncEnumerable<StoreView> FollowAsync(this IRaftStoreClient client, StoreBytes prefix, CancellationToken cancellationToken = default) =>
         client.FollowAsync(KeyRange.Prefix(prefix), cancellationToken);
 
-    /// <summary>Follows a range, as the other overload follows a prefix.</summary>
+    /// <summary>Returns the keys of a range as they are now, and again after each revision that changes them.</summary>
     public static IAsyncEnumerable<StoreView> FollowAsync(this IRaftStoreClient client, KeyRange range, CancellationToken cancellationToken = default) =>
         StoreView.FollowAsync(client, range, cancellationToken);
 

@@ -31,7 +31,8 @@ public sealed class RaftStoreClientOptions
     /// <summary>A machine token. For a token that expires, use <see cref="CredentialProvider"/>.</summary>
     public string? Token { get; set; }
 
-    /// <summary>Supplies the credentials before the first call, and again whenever a node refuses them. Concurrent calls share one invocation.</summary>
+    /// <summary>Supplies the credentials before the first call, and again whenever a node refuses them. Concurrent requests share one call to the credential
+    /// provider.</summary>
     public Func<CancellationToken, ValueTask<RaftStoreCredentials>>? CredentialProvider { get; set; }
 
     /// <summary>A PEM file with the root CAs to trust; null for the system's trust store.</summary>
@@ -50,13 +51,14 @@ public sealed class RaftStoreClientOptions
     /// never switches to another cluster.</summary>
     public string? ClusterId { get; set; }
 
-    /// <summary>True if some endpoints may not be nodes of the cluster. If false, the client guards against using the wrong cluster by looking up unreachable
-    /// endpoints in the member list. Requests fail while at least half of the endpoints are both unreachable and missing from the member list.</summary>
+    /// <summary>True if some endpoints may not be nodes of the cluster. If false, the client looks up unreachable endpoints in the member list, to check that
+    /// it has reached the right cluster. The check fails, and so do requests, while at least half of the endpoints are unreachable and not in the member
+    /// list.</summary>
     public bool EndpointsAreGuesses { get; set; }
 
     /// <summary>Whether writes are numbered in a server session, so that the client can repeat them and each takes effect once; true by default. If false,
-    /// a write that gets no response is not repeated, and fails with <see cref="WriteOutcome.Unknown"/>. If the store is too full to open a session, the client
-    /// can safely retry only the first 256 writes that it makes without a session.</summary>
+    /// a write that gets no response is not repeated, and fails with <see cref="WriteOutcome.Unknown"/>. A full store may refuse to open a session. The client
+    /// can safely retry only its first 256 writes without a session.</summary>
     public bool ExactlyOnce { get; set; } = true;
 
     /// <summary>Whether watches, lock waits and renewals share HTTP/2 connections; true by default. The client falls back to HTTP/1.1 for a proxy that
@@ -80,7 +82,7 @@ public sealed class RaftStoreClientOptions
     /// value.</summary>
     public TimeSpan RetryDelay { get; set; } = TimeSpan.FromMilliseconds(40);
 
-    /// <summary>A call fails early if all endpoints refuse the connection this many times in a row. This option suits command-line tools. If null (the
+    /// <summary>A call fails early if all endpoints refuse the connection this many times in a row. Failing early suits command-line tools. If null (the
     /// default), the client keeps trying until <see cref="Timeout"/>.</summary>
     public int? UnreachableRounds { get; set; }
 
@@ -99,7 +101,8 @@ public sealed class RaftStoreClientOptions
 
     /// <summary>Reads a connection string, such as <c>http://a:7400,http://b:7400;User=web;Password=secret</c>.</summary>
     /// <inheritdoc cref="ApplyConnectionString" path="/remarks"/>
-    /// <exception cref="ArgumentException">The string is malformed. The message names the faulty part, and never shows a secret.</exception>
+    /// <exception cref="ArgumentException">The string is malformed. The exception message names the invalid part of the connection string, and never contains a
+    /// secret.</exception>
     public static RaftStoreClientOptions Parse(string connectionString)
     {
         RaftStoreClientOptions options = new();
@@ -107,13 +110,14 @@ public sealed class RaftStoreClientOptions
         return options;
     }
 
-    /// <summary>Sets the options that a connection string names, and leaves the others unchanged.</summary>
+    /// <summary>Applies a connection string. Options that the string does not mention keep their values.</summary>
     /// <remarks>The string has <c>Name=value</c> parts, separated by semicolons. The names are case-insensitive: Endpoints, User, Password, Token, Tls, CaFile,
     /// CertificateFile, KeyFile, ClusterId, Zone, DiscoverMembers, ExactlyOnce, UseHttp2, Timeout, AttemptTimeout and ConnectTimeout. If the endpoints come
     /// first in the string, you can omit <c>Endpoints=</c>. An endpoint without a scheme uses port 7400 by default, and https if there is a TLS file or
     /// <c>Tls=true</c>. Times look like <c>500ms</c> or <c>10s</c>. If a value contains a semicolon, enclose the value in quotes. Inside a quoted value, write
     /// the quote character twice.</remarks>
-    /// <exception cref="ArgumentException">The string is malformed. The message names the faulty part, and never shows a secret.</exception>
+    /// <exception cref="ArgumentException">The string is malformed. The exception message names the invalid part of the connection string, and never contains a
+    /// secret.</exception>
     public void ApplyConnectionString(string connectionString) => ConnectionString.Apply(connectionString, this);
 
     /// <summary>Checks the options and reads the TLS files, as the client's constructor does.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>Why a call failed. <see cref="RaftStoreException.Type"/> has the server's more detailed name.</summary>
+/// <summary>Why a call failed. For the server's more specific error type, see <see cref="RaftStoreException.Type"/>.</summary>
 public enum RaftStoreErrorCode
 {
     /// <summary>An error that this version of the client does not know.</summary>
@@ -51,7 +51,7 @@ public enum RaftStoreErrorCode
     /// <summary>A lease with the chosen id exists.</summary>
     LeaseExists,
 
-    /// <summary>The condition of an administrative call did not hold. Puts and deletions do not use this code: they report a failed condition in their
+    /// <summary>The condition of an administrative call did not hold. A put or a deletion does not throw for a failed condition, but reports it in the
     /// result.</summary>
     ConditionFailed,
 
@@ -67,7 +67,7 @@ public enum RaftStoreErrorCode
     /// <summary>The key, the value, the transaction or the response is too large.</summary>
     ValueTooLarge,
 
-    /// <summary>The range has too many keys for one revision.</summary>
+    /// <summary>The range has more keys than the server allows in one operation.</summary>
     RangeTooLarge,
 
     /// <summary>A different request used the same idempotency key.</summary>
@@ -76,8 +76,8 @@ public enum RaftStoreErrorCode
     /// <summary>The client's session ended while the outcome of a write was unknown.</summary>
     SessionExpired,
 
-    /// <summary>The write was applied, but its response was lost and was too large for the server to keep (over 16 KiB). For a transaction, the client cannot
-    /// tell which branch ran. Read the keys.</summary>
+    /// <summary>The write was applied, but its response was lost and was too large for the server to keep (over 16 KiB). After this error, the client cannot
+    /// tell which branch of a transaction ran. Read the keys.</summary>
     ResultForgotten,
 
     /// <summary>The store, a prefix or a disk is full, the store is read-only, or the client has too many leases. Deletions still work.</summary>

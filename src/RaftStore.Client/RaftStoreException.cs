@@ -6,7 +6,7 @@ public enum WriteOutcome
     /// <summary>Nothing was changed; it is safe to retry. The outcome of a failed read is always "not applied".</summary>
     NotApplied,
 
-    /// <summary>The write may have been applied, or may be applied later. Read the key before you write again.</summary>
+    /// <summary>The write may have been applied, or may be applied later. Before you repeat the write, read the key to see whether it has changed.</summary>
     Unknown,
 
     /// <summary>The write was applied once, but its response is lost; see <see cref="RaftStoreErrorCode.ResultForgotten"/>.</summary>
@@ -20,7 +20,7 @@ public interface IRaftStoreFailure
     WriteOutcome Outcome { get; }
 }
 
-/// <summary>A call failed. The message is one line that a user can read. If the outcome is unknown, the message begins by saying so.</summary>
+/// <summary>A call failed. The exception message is a single human-readable line. If the outcome is unknown, the message begins by saying so.</summary>
 /// <param name="code">What went wrong.</param>
 /// <param name="outcome">What the call did to the store.</param>
 /// <param name="message">What went wrong, in one line.</param>

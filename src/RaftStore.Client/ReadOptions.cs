@@ -9,10 +9,11 @@ public sealed class ReadOptions
     /// <summary>The revision of the store to read at; null for the newest.</summary>
     public long? Revision { get; init; }
 
-    /// <summary>Waits until the responding node has this revision, such as the revision of your last write; 0 does not wait.</summary>
+    /// <summary>The revision that the node must reach before it responds, such as the revision of your last write; 0 for no minimum.</summary>
     public long MinRevision { get; init; }
 
-    /// <summary>The maximum age of a node's state; null for no limit. Nodes that may be further behind are skipped. For stale reads only.</summary>
+    /// <summary>How far the responding node may lag behind the leader; null for no limit. A node is skipped if its data may be older than the limit. For stale
+    /// reads only.</summary>
     public TimeSpan? MaxStaleness { get; init; }
 }
 
@@ -30,7 +31,7 @@ public enum ReadConsistency
 /// <param name="Entry">The entry that was read; null if the key does not exist.</param>
 /// <param name="Revision">The store's revision at the time of the read.</param>
 /// <param name="Node">The name of the responding node, if the response includes it.</param>
-/// <param name="Staleness">The maximum age of a stale response; null for a linearizable read, or if the node cannot tell.</param>
+/// <param name="Staleness">For a stale read, an upper bound on how outdated the data is; null for a linearizable read, or if the node cannot tell.</param>
 public sealed record GetResult(StoreEntry? Entry, long Revision, string? Node, TimeSpan? Staleness)
 {
     /// <summary>If the key does not exist: the revision that deleted it, unless that revision is compacted.</summary>

@@ -3,12 +3,12 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Client;
 
-/// <summary>Sends a request, and retries it if that is safe. Reads may always be retried, and so may writes with an idempotency key. Any other write is
-/// retried only if the last attempt certainly changed nothing: either the node reported "not applied", or nothing was sent.</summary>
+/// <summary>Sends a request, and retries it if that is safe. Reads may always be retried, and so may writes that are idempotent or have an idempotency key. A
+/// write that is unsafe to repeat is retried only if the node reported "not applied", or if nothing was sent.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class RequestRunner : IAsyncDisposable
 {
-    /// <summary>The slowest expected upload rate. Each attempt's timeout is extended by the time needed to send its body at this rate.</summary>
+    /// <summary>The slowest expected upload rate. Each attempt gets enough extra time to upload its body at that rate.</summary>
     private const double BodyBytesPerSecond = 256 << 10;
 
     /// <summary>How long the first call waits for the member list if only one endpoint is configured. The member list lets later calls fail over to other
@@ -57,7 +57,8 @@ internal sealed class RequestRunner : IAsyncDisposable
         _transport.Dispose();
     }
 
-    /// <summary>Replaces the advertised addresses and the members, and triggers probes if there is a new address or the nearby members changed.</summary>
+    /// <summary>Updates the member list and the members' advertised addresses. Triggers probes if there is a new address, or if the nearby members have
+    /// changed.</summary>
     public void Advertise(IReadOnlyCollection<Uri> addresses, IEnumerable<ClusterMember> members)
     {
         bool hasNewAddress = _context.Options.DiscoverMembers && Endpoints.SetAdvertised(addresses);
@@ -151,15 +152,15 @@ internal sealed class RequestRunner : IAsyncDisposable
     private static Exception Interrupted(WriteOutcome outcome, CancellationToken caller) =>
         caller.IsCancellationRequested ? new RaftStoreCanceledException(outcome, caller) : new RaftStoreDisposedException(outcome);
 
-    /// <summary>Whether a retry is useless or unsafe. Status 507 (disk full) is retried if the write's outcome is unknown. A node with a full disk does not
-    /// check whether an earlier attempt succeeded, but another node may do so.</summary>
+    /// <summary>Whether a retry is useless or unsafe. Status 507 (disk full) is retried if the write's outcome is unknown. A node with a full disk refuses a
+    /// retry without looking up the earlier attempt's result, but another node may return that result.</summary>
     private static bool IsFinal(ClientCall call, ApiResponse response) => response.IsSuccess || (call.MustNotRepeat
         ? !((response.Status is 429 or 503 || response.IsOfAnotherCluster) && response.Problem.Outcome == "not-applied")
         : !(response.Status is 408 or 429 or (>= 500 and not 507) || response.IsOfAnotherCluster
             || (response.Status == 507 && call.Outcome == WriteOutcome.Unknown)));
 
-    /// <summary>Whether to retry with new credentials or a new session. The server cannot detect a duplicate write after the credentials or the session change.
-    /// A write is retried only if it is idempotent or was certainly not applied.</summary>
+    /// <summary>Whether to retry with new credentials or a new session. The server does not recognize a retried write that has other credentials or another
+    /// session. Such a retry is therefore allowed only if the write is idempotent or was certainly not applied.</summary>
     private bool MayRenew(ClientCall call, ApiResponse response, RetrySchedule? retries) => response.Code switch
     {
         RaftStoreErrorCode.Unauthenticated => _credentials.CanRefresh && !call.Request.IsAnonymous && retries?.HasRefreshedCredentials != true
@@ -176,8 +177,8 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
-    /// <summary>The task that a write must await before its first attempt. Logins are never delayed, because the awaited task may need the login's
-    /// credentials.</summary>
+    /// <summary>The barrier task that a write must await before its first attempt. Logins skip the write barrier, because the barrier task may itself be
+    /// waiting for a login.</summary>
     private Task BarrierOf(ClientCall call) => call is { Attempts: 0, Request: { IsWrite: true, IsAnonymous: false } } ? _writeBarrier : Task.CompletedTask;
 
     private bool NeedsKey(ClientCall call) => call is { IdempotencyKey: null, Request: { IsWrite: true, UsesSession: true } } && _context.Options.ExactlyOnce;
@@ -209,12 +210,13 @@ internal sealed class RequestRunner : IAsyncDisposable
         return !NeedsKey(call);
     }
 
-    /// <summary>Waits for everything that <see cref="TryPrepare"/> found missing.</summary>
+    /// <summary>The slow path of <see cref="TryPrepare"/>: waits for what the call still needs, such as credentials or a session.</summary>
     private async Task PrepareAsync(ClientCall call)
     {
         Task barrier = BarrierOf(call);
 
-        // Wait slightly past the deadline. The request that this call is waiting for may time out at the same moment, and its error is more specific.
+        // This call may be waiting for another request that times out at the same moment. Wait slightly past this call's deadline, to report the other
+        // request's more specific error.
         CallAttempt wait = _monitor.Begin(
             call, node: null, call.Deadline + (NeedsKey(call) || !barrier.IsCompleted ? 2 * AttemptTimeoutMonitor.Tick : TimeSpan.Zero));
         try
@@ -251,7 +253,7 @@ internal sealed class RequestRunner : IAsyncDisposable
 
     private async Task StartDiscoveryAsync(ClientCall call, CancellationToken cancellationToken)
     {
-        // A login must not start member discovery. Discovery may need the login's credentials, so the two could deadlock.
+        // A login must not start member discovery. The login and the discovery could deadlock, because discovery may need the login's credentials.
         if (!_hasStartedDiscovery && !call.Request.IsAnonymous)
         {
             _hasStartedDiscovery = true;
@@ -274,7 +276,8 @@ internal sealed class RequestRunner : IAsyncDisposable
             }
             catch (RaftStoreException e) when (isShared && e.IsTransient && call.Deadline - _context.Now > _context.Options.Timeout / 8)
             {
-                // This call was waiting for a session that an earlier call had requested, and the request failed. There is still time to request a new session.
+                // This call shared an earlier call's request for a session, and that request failed. This call has enough time left to request a session
+                // itself.
             }
         }
     }
@@ -288,8 +291,8 @@ internal sealed class RequestRunner : IAsyncDisposable
         return call.MustNotRepeat ? call.Deadline : ClientContext.Min(_context.Now + timeout, call.Deadline);
     }
 
-    /// <summary>Updates the node's circuit breaker. Cancelled calls also update the breaker, so that callers with short deadlines still trigger a
-    /// failover.</summary>
+    /// <summary>Updates the node's circuit breaker. Cancelled calls count too, so that the client switches to another node even if its callers have short
+    /// deadlines.</summary>
     private void Observe(CallAttempt attempt, AttemptResult result)
     {
         if (attempt.Node is not { } node || _monitor.HasEnded(attempt.Call))

@@ -49,7 +49,8 @@ internal sealed class RequestTarget
     /// <summary>Adds <c>name=true</c> if <paramref name="isWanted"/>.</summary>
     public RequestTarget AddFlag(string name, bool isWanted) => isWanted ? Add(name, "true") : this;
 
-    /// <summary>Adds a query parameter. If a proxy could alter the bytes, they are encoded as base64url and the name gets the suffix <c>64</c>.</summary>
+    /// <summary>Adds a query parameter. If a proxy could alter the value, the value is encoded as base64url and <c>64</c> is appended to the parameter's
+    /// name.</summary>
     public RequestTarget AddBytes(string name, ReadOnlySpan<byte> bytes)
     {
         (string suffix, string value) = KeyEncoding.QueryValue(bytes);
@@ -84,7 +85,7 @@ internal sealed class RequestTarget
         return options.MaxStaleness is { } age ? Add("max_staleness", ApiDuration.Format(age)) : this;
     }
 
-    /// <summary>Adds the revision to read at, unless it is the newest.</summary>
+    /// <summary>Adds the <c>revision</c> parameter if the read asks for a specific revision.</summary>
     public RequestTarget AddRevision(long? revision) => revision is { } past ? Add("revision", past.ToString(CultureInfo.InvariantCulture)) : this;
 
     public override string ToString() => _text;

@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>The body of a streamed response. A read ends when the node is silent for <see cref="IdleTimeout"/>, or when the attempt is cancelled. The time
+/// <summary>The body of a streamed response. A read fails if the node sends nothing for <see cref="IdleTimeout"/>, or if the request is cancelled. The time
 /// between reads does not count, so the caller may be slow.</summary>
 internal sealed class ResponseStream(ClientContext context, CallAttempt attempt, HttpResponseMessage message, Stream body) : Stream
 {

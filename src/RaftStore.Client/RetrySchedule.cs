@@ -5,7 +5,8 @@ namespace RaftStore.Client;
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints, ClientCall call)
 {
-    /// <summary>The maximum backoff, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>. By default, the maximum is 320 ms.</summary>
+    /// <summary>The maximum backoff, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>. With the default options, the maximum backoff is 320
+    /// ms.</summary>
     private const int MaxRetryDelayGrowth = 8;
 
     private readonly Backoff _backoff = new(context.Options.RetryDelay, MaxRetryDelayGrowth);
@@ -23,7 +24,7 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
     public bool HasReplacedSession { get; set; }
 
     /// <summary>Chooses the next node and delay after a failed attempt.</summary>
-    /// <returns>The next node of this round, or null if a new round begins after the delay.</returns>
+    /// <returns>The next node to try, and the delay. The node is null if a new round of retries begins.</returns>
     /// <exception cref="RaftStoreException">The call gives up.</exception>
     public (NodeEndpoint? Node, TimeSpan Delay) Next(FailedAttempts failures, bool isMoved)
     {
@@ -54,7 +55,7 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
     {
         if (_round is null)
         {
-            // Count the node that has just failed as the first node of this round.
+            // Begin the first round of retries, and mark the node that has just failed as already tried.
             _nodes = endpoints.All;
             _round = new RoundRobin(_nodes.Length, Math.Max(0, Array.IndexOf(_nodes, call.Node)));
             _round.Take(hinted: -1);
@@ -73,7 +74,7 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
     }
 
     /// <summary>True if enough time is left to retry a write that a node has refused. A node without a leader waits for a while before it refuses a write. A
-    /// retry that times out would change the write's outcome from "not applied" to "unknown".</summary>
+    /// refused write is known to be "not applied", but if its retry timed out, the outcome would become "unknown".</summary>
     private bool IsTimeFor(TimeSpan? slowestRefusal, TimeSpan left) =>
         slowestRefusal is not { } slowest || left > (slowest * 1.25) + (context.Options.Timeout / 8);
 }

@@ -11,7 +11,8 @@ namespace RaftStore.Client;
 [SuppressMessage("Naming", "CA1710:Identifiers should have correct suffix", Justification = "It is a view of the store first, and a dictionary second.")]
 public sealed class StoreView : IReadOnlyDictionary<StoreBytes, StoreEntry>
 {
-    /// <summary>The pause before a failed listing or watch is repeated. The failed call has already retried until it timed out.</summary>
+    /// <summary>The pause before a failed listing or watch is repeated. The pause is short, because the client has already retried the failed call until its
+    /// timeout.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly ImmutableSortedDictionary<StoreBytes, StoreEntry> _entries;

@@ -4,7 +4,7 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftStore.Client;
 
 /// <summary>Builds a transaction: conditions, the operations to run if all of them hold, and optionally <see cref="Else"/> with the operations to run
-/// otherwise. The store applies one branch atomically, in one revision. All conditions see the state before the transaction.</summary>
+/// otherwise. The store applies the chosen branch's operations atomically, in one revision. All conditions see the state before the transaction.</summary>
 /// <remarks>Not thread-safe. A transaction has at most 128 conditions and 128 operations per branch, and writes each key at most once.</remarks>
 /// <example><c>await store.Txn().IfValue("stock", "1").Put("stock", "0").Put("orders/7", "sold").Else().Get("stock").CommitAsync();</c></example>
 public sealed class TxnBuilder
@@ -67,7 +67,7 @@ public sealed class TxnBuilder
     /// <summary>Requires that the key's mod revision is <paramref name="modRevision"/>; pass 0 to require that the key does not exist.</summary>
     public TxnBuilder IfRevision(StoreBytes key, long modRevision) => If(KeyRange.Only(key), TxnField.ModRevision, TxnOperator.Equal, modRevision);
 
-    /// <summary>Compares the key's value, in byte order. For a missing key, the condition fails with every operator.</summary>
+    /// <summary>Compares the key's value, in byte order. If the key does not exist, a value comparison is always false.</summary>
     public TxnBuilder IfValue(StoreBytes key, StoreBytes value, TxnOperator how = TxnOperator.Equal) =>
         If(KeyRange.Only(key), "value", how, value.Memory, ApiJson.Default.ReadOnlyMemoryByte);
 
@@ -82,7 +82,7 @@ public sealed class TxnBuilder
     public TxnBuilder If(KeyRange range, TxnField field, TxnOperator how, long number) => If(range, Fields[(int)field], how, number, ApiJson.Default.Int64);
 
     /// <summary>Begins the branch that runs if a condition does not hold.</summary>
-    /// <exception cref="InvalidOperationException">This method has already been called.</exception>
+    /// <exception cref="InvalidOperationException">The transaction already has an <c>Else</c> branch.</exception>
     public TxnBuilder Else()
     {
         _isElse = !_isElse ? true : throw new InvalidOperationException("A transaction can have only one Else.");
@@ -92,7 +92,7 @@ public sealed class TxnBuilder
     /// <summary>Writes a key. Without a TTL or a lease, the key becomes permanent.</summary>
     /// <param name="key">The key.</param>
     /// <param name="value">The value.</param>
-    /// <param name="ttl">How long the key lives, at least a second. Cannot be combined with a lease.</param>
+    /// <param name="ttl">How long the key lives, at least a second. A put cannot have both a TTL and a lease.</param>
     /// <param name="lease">The id of the key's lease; null or 0 for none.</param>
     /// <param name="withPrevious">Whether to return the replaced entry.</param>
     public TxnBuilder Put(StoreBytes key, StoreBytes value, TimeSpan? ttl = null, long? lease = null, bool withPrevious = false) => Add(
@@ -129,7 +129,7 @@ public sealed class TxnBuilder
 
     /// <summary>Runs the transaction. When the call completes, the transaction's writes are on disk on a majority of the nodes.</summary>
     /// <returns>The result. If a condition did not hold, <see cref="TxnResult.Succeeded"/> is false; this does not throw.</returns>
-    /// <exception cref="InvalidOperationException">The method was called on a nested transaction.</exception>
+    /// <exception cref="InvalidOperationException">This transaction is nested; only the outermost transaction can be committed.</exception>
     public Task<TxnResult> CommitAsync(CancellationToken cancellationToken = default) => _outermost == this
         ? _client.CommitAsync(this, cancellationToken) : throw new InvalidOperationException("Commit the outermost transaction, not a nested one.");
 

@@ -23,19 +23,19 @@ public sealed class TxnResult
 /// <summary>What one operation of a transaction did.</summary>
 public sealed class TxnOperationResult
 {
-    /// <summary>After a put: how many times the key was written since it was created.</summary>
+    /// <summary>For a put, the key's new version: the number of writes since the key was created.</summary>
     public long Version { get; init; }
 
     /// <summary>After a deletion: how many keys it deleted.</summary>
     public long Deleted { get; init; }
 
-    /// <summary>After a get: the entries found. After a put or a deletion with <c>withPrevious</c>: the replaced or deleted entries.</summary>
+    /// <summary>For a get operation, the entries that it found. For a put or a deletion with <c>withPrevious</c>, the replaced or deleted entries.</summary>
     public IReadOnlyList<StoreEntry> Entries { get; init; } = [];
 
     /// <summary>The first of <see cref="Entries"/>; null if there is none.</summary>
     public StoreEntry? Entry => Entries.Count > 0 ? Entries[0] : null;
 
-    /// <summary>Whether a get with a limit left entries out.</summary>
+    /// <summary>True if a get operation's result was truncated by its limit.</summary>
     public bool HasMore { get; init; }
 
     /// <summary>After a nested transaction: its result.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>A condition on a key. The condition is checked when the write is applied.</summary>
+/// <summary>A condition that a key must meet for a write to take effect. The condition is checked when the write is applied.</summary>
 public readonly record struct WriteCondition
 {
     private enum ConditionKind
@@ -26,7 +26,7 @@ public readonly record struct WriteCondition
     /// <summary>The key exists.</summary>
     public static WriteCondition IfExists => new(ConditionKind.Exists);
 
-    /// <summary>The key does not exist.</summary>
+    /// <summary>Requires that the key does not exist.</summary>
     public static WriteCondition IfAbsent => new(ConditionKind.Absent);
 
     /// <summary>Requires that the key's mod revision is <paramref name="modRevision"/>; pass 0 to require that the key does not exist.</summary>

@@ -1,13 +1,13 @@
 namespace RaftStore.Client;
 
-/// <summary>A server session: numbers the writes, and tracks which results the server may forget (thesis §6.3).</summary>
-/// <remarks>Thread-safe. The client acknowledges a write to let the server forget the write's result. A write can be acknowledged as soon as its call has
-/// ended, even if the call failed. A stuck write delays acknowledgements only until its call times out. If a write reaches the server after the client has
-/// acknowledged it, the server refuses the write.</remarks>
+/// <summary>The client's side of a session (Raft thesis §6.3). Numbers the writes, and tracks which write results the server may discard.</summary>
+/// <remarks>Thread-safe. The server stores each write's result until the client acknowledges the write. The client can acknowledge a write as soon as it stops
+/// waiting for the result, even after a failure. A stuck write blocks the acknowledgement of later writes, but only until it times out. The server refuses a
+/// delayed write that the client has already acknowledged.</remarks>
 internal sealed class WriteSession(long id)
 {
-    /// <summary>Maximum writes per acknowledgement. One acknowledgement makes the server forget at most this many write results. The server keeps the remaining
-    /// results for 10 minutes.</summary>
+    /// <summary>Maximum writes per acknowledgement. One acknowledgement makes the server forget at most this many write results. The server keeps
+    /// unacknowledged write results for 10 minutes.</summary>
     private const int MaxAckStep = 1000;
 
     /// <summary>Under load, writes are acknowledged in batches of this size, because every acknowledgement changes the replicated state.</summary>
@@ -36,7 +36,7 @@ internal sealed class WriteSession(long id)
         }
     }
 
-    /// <param name="isConfirmed">True if the state machine has certainly received the write, including its acknowledgement of earlier writes.</param>
+    /// <param name="isConfirmed">True if the write is known to have reached the state machine, so the acknowledgement that it carried has arrived too.</param>
     public void End(SessionWrite write, bool isConfirmed)
     {
         lock (_endedEarly)
@@ -53,7 +53,7 @@ internal sealed class WriteSession(long id)
 }
 
 /// <summary>One write of a session.</summary>
-/// <param name="Ack">The write acknowledges all results up to this sequence number; 0 for none.</param>
+/// <param name="Ack">The highest sequence number whose result the server may discard; 0 if this write carries no acknowledgement.</param>
 internal readonly record struct SessionWrite(WriteSession Session, long Sequence, long Ack)
 {
     public string Key => string.Create(CultureInfo.InvariantCulture, $"{Session.Id}.{Sequence}");

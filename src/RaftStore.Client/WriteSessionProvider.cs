@@ -5,7 +5,7 @@ namespace RaftStore.Client;
 /// <remarks>Thread-safe.</remarks>
 internal sealed class WriteSessionProvider(ClientContext context, RequestRunner runner)
 {
-    /// <summary>How long to do without a session after the server has refused one.</summary>
+    /// <summary>How long to wait before requesting a session again after the server has refused one.</summary>
     private static readonly TimeSpan RefusalTime = TimeSpan.FromSeconds(5);
 
     /// <summary>How long disposal waits for the session to end. A session that is left behind only costs a little memory, until it expires.</summary>
@@ -15,9 +15,9 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
     /// an expired session.</summary>
     private static readonly TimeSpan MaxIdleTime = TimeSpan.FromMinutes(9);
 
-    /// <summary>The maximum number of writes that get a random idempotency key while the server refuses to open a session. The server stores each write's
-    /// result for 10 minutes, and the result counts towards the quota. Without this limit, stored results would fill the space that a user frees by deleting
-    /// keys. Unlimited writes would also exhaust the server's capacity for idempotency keys.</summary>
+    /// <summary>The maximum number of random idempotency keys to use. Writes use random keys while the server refuses to open a session. The server stores each
+    /// write's result for 10 minutes, and the result counts towards the quota. If a user deletes keys to free space, the stored results of those deletions must
+    /// not fill the space again. The server can also store only a limited number of idempotency keys.</summary>
     private const int MaxSpareKeys = 256;
 
     private readonly object _gate = new();
@@ -29,10 +29,10 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
     /// <summary>The open session; null if there is none.</summary>
     public WriteSession? Current => _current is { } session && context.Now - session.RenewedAt < MaxIdleTime ? session : null;
 
-    /// <summary>Returns the session. All callers share one request.</summary>
-    /// <param name="isShared">True if this call joined an earlier caller's request. The earlier caller's request may time out before this caller's
+    /// <summary>Returns the session. Concurrent callers share one request to open the session.</summary>
+    /// <param name="isShared">True if this call shares an earlier caller's request for a session. A shared request may time out before this call's own
     /// deadline.</param>
-    /// <returns>Null if the store is full, or the account has too many leases.</returns>
+    /// <returns>Null if the server refuses the session, because the store is full or the account has too many leases.</returns>
     public Task<WriteSession?> OpenAsync(out bool isShared)
     {
         lock (_gate)
@@ -42,8 +42,8 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
         }
     }
 
-    /// <summary>Returns a random idempotency key for a write without a session; null after <see cref="MaxSpareKeys"/> such writes. A write without an
-    /// idempotency key is not retried.</summary>
+    /// <summary>Returns a random idempotency key for a write that has no session. Returns null once <see cref="MaxSpareKeys"/> keys have been used. A write
+    /// without an idempotency key is not retried if its outcome is unknown.</summary>
     public string? TakeSpareKey() => Interlocked.Increment(ref _spareKeys) <= MaxSpareKeys ? Guid.NewGuid().ToString("N") : null;
 
     /// <summary>Stops using a session that the server has refused.</summary>

@@ -1,12 +1,12 @@
 namespace RaftStore.Client;
 
-/// <summary>Chooses the nodes for reads of keys: the read replicas of the client's zone, then the voters of that zone. For a client without a zone, the
-/// selector handles only watches. Watches then go to read replicas that also have no zone.</summary>
+/// <summary>Chooses the nodes for reads of keys: the read replicas of the client's zone, then the voters of that zone. If the client has no zone, only its
+/// watches are routed by this class: they go to read replicas that have no zone either.</summary>
 /// <remarks><see cref="SetMembers"/> and <see cref="Reassess"/> are called by one thread at a time; the other methods are thread-safe.</remarks>
 internal sealed class ZoneAwareNodeSelector(ClientContext context)
 {
-    /// <summary>The minimum time before a watch moves to a nearer node. The wait restarts whenever the set of nearby nodes changes. The delay keeps watches
-    /// from repeatedly moving to a flapping node.</summary>
+    /// <summary>The minimum time before a watch moves to a nearer node. The delay restarts whenever a nearby node becomes available or unavailable. The delay
+    /// keeps watches from repeatedly moving to a flapping node.</summary>
     private static readonly TimeSpan ReturnDelay = TimeSpan.FromSeconds(5);
 
     private ClusterMember[] _members = [];
@@ -25,7 +25,8 @@ internal sealed class ZoneAwareNodeSelector(ClientContext context)
         return !_members.Select(member => member.Id).SequenceEqual(before.Select(member => member.Id));
     }
 
-    /// <summary>Finds a healthy endpoint for each nearby member. Endpoints are matched by the node name that they report, not by address.</summary>
+    /// <summary>Finds a healthy endpoint for each member in the client's zone. Endpoints are matched by the node name that they report, not by
+    /// address.</summary>
     public void Reassess(NodeEndpoint[] all)
     {
         (NodeEndpoint[] replicas, NodeEndpoint[] voters) = (Find(member => member.ReadReplica == true), Find(member => member.ReadReplica != true));
@@ -34,8 +35,8 @@ internal sealed class ZoneAwareNodeSelector(ClientContext context)
             (_changedAt, _replicas, _voters) = (context.Now, replicas, voters);
         }
 
-        // A load balancer's endpoint has the name of whichever node responded last. Search from the end of the list, to prefer the members' advertised
-        // addresses.
+        // A load balancer can match a member too, because it reports the name of the last node that responded through it. The members' own addresses are at the
+        // end of the list, so search backwards.
         NodeEndpoint[] Find(Func<ClusterMember, bool> isWanted) =>
             [.. _members.Where(isWanted).Select(member => all.LastOrDefault(node => node.IsHealthy && node.Report.Name == member.Name)).OfType<NodeEndpoint>()];
     }

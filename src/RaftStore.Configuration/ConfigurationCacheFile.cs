@@ -15,7 +15,7 @@ internal sealed class ConfigurationCacheFile(string path, string prefix, RaftSto
     private readonly string _path = Path.GetFullPath(path);
     private readonly string[] _endpoints = [.. client.Endpoints.Select(endpoint => endpoint.Authority)];
 
-    /// <exception cref="InvalidOperationException">The file cannot be written. The previous copy is intact.</exception>
+    /// <exception cref="InvalidOperationException">The file cannot be written. A failed write leaves the existing cache file intact.</exception>
     public void Save(long revision, Dictionary<string, string?> values)
     {
         byte[] json = JsonSerializer.SerializeToUtf8Bytes(
@@ -75,8 +75,9 @@ internal sealed class ConfigurationCacheFile(string path, string prefix, RaftSto
 
     private static byte[] HeaderOf(ReadOnlySpan<byte> json) => Encoding.ASCII.GetBytes(Convert.ToHexString(SHA256.HashData(json)) + "\n");
 
-    /// <summary>Whether the cached values come from the cluster that the client options name. This check must work offline, because the cache is used when the
-    /// store is down. Without cluster ids to compare, one matching endpoint is enough, because members can be replaced over time.</summary>
+    /// <summary>Whether the cached values come from the cluster that the client options name. The check cannot contact the cluster, because the cache is used
+    /// when the store is down. If either cluster id is unknown, the endpoints are compared instead. One common endpoint is enough, because members can be
+    /// replaced over time.</summary>
     private bool IsOfThisCluster(CachedConfiguration content) => content.ClusterId is not null && client.ClusterId is not null
         ? content.ClusterId.Equals(client.ClusterId, StringComparison.OrdinalIgnoreCase) : content.Endpoints.Intersect(_endpoints).Any();
 

@@ -2,10 +2,11 @@ using Microsoft.Extensions.Configuration.Memory;
 
 namespace RaftStore.Configuration;
 
-/// <summary>Gives the current thread a fixed snapshot of each provider's values. The snapshot is taken at the first read, and lasts until the scope ends. The
-/// configuration binder reads one key at a time, so without a scope it could see half of a transaction during a reload.</summary>
-/// <remarks>A nested scope ignores the outer scope's values. Reusing the outer scope's snapshot would cause options objects to be cached with stale
-/// values.</remarks>
+/// <summary>Gives the current thread a fixed snapshot of each provider's values. A provider's values are captured when the thread first reads them, and stay
+/// fixed until the scope ends. The configuration binder reads one key at a time, so without a scope it could see half of a transaction during a
+/// reload.</summary>
+/// <remarks>A nested scope takes its own snapshot. If a nested scope reused the outer snapshot, options objects could be built from stale values and then
+/// cached.</remarks>
 internal sealed class ConfigurationReadScope : IDisposable
 {
     [ThreadStatic]
@@ -16,7 +17,7 @@ internal sealed class ConfigurationReadScope : IDisposable
 
     public static ConfigurationReadScope Begin() => _current = new ConfigurationReadScope();
 
-    /// <summary>Returns the provider's pinned values, or its latest values if this thread has no scope.</summary>
+    /// <summary>Returns the current scope's snapshot of the provider's values. Outside a scope, returns the latest values.</summary>
     public static MemoryConfigurationProvider Pin(object provider, MemoryConfigurationProvider latest) =>
         _current is not { } scope || (scope._pinned ??= []).TryAdd(provider, latest) ? latest : scope._pinned[provider];
 

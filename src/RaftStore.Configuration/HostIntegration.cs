@@ -9,8 +9,8 @@ using Microsoft.Extensions.Options;
 namespace RaftStore.Configuration;
 
 /// <summary>Makes a host bind its options within a <see cref="ConfigurationReadScope"/>, and connects each RaftStore source to the host's logger.</summary>
-/// <remarks>A configuration builder cannot register services. Like <c>WebApplicationFactory</c>, this class registers its services when the host raises the
-/// HostBuilding diagnostic event. Hosts without a RaftStore source are left unchanged.</remarks>
+/// <remarks>An extension method on a configuration builder has no access to the host's service collection. Like <c>WebApplicationFactory</c>, this class
+/// registers its services when the host raises the HostBuilding diagnostic event. Hosts without a RaftStore source are left unchanged.</remarks>
 internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>
 {
     private static readonly Lazy<IDisposable> Subscription = new(() => DiagnosticListener.AllListeners.Subscribe(new HostIntegration()));
@@ -31,7 +31,7 @@ internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver
     {
         if (value.Name == "Microsoft.Extensions.Hosting")
         {
-            // The host disposes of its listener after the build, which ends this subscription.
+            // The subscription needs no disposal, because the host disposes of its DiagnosticListener once the host is built.
             _ = value.Subscribe(this);
         }
     }
@@ -61,7 +61,8 @@ internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver
     private static IEnumerable<RaftStoreConfigurationProvider> ProvidersOf(IConfiguration? configuration) =>
         (configuration as IConfigurationRoot)?.Providers.OfType<RaftStoreConfigurationProvider>() ?? [];
 
-    /// <summary><see cref="IOptions{T}"/>, <see cref="IOptionsSnapshot{T}"/> and <see cref="IOptionsMonitor{T}"/> all use this factory.</summary>
+    /// <summary><see cref="IOptions{T}"/>, <see cref="IOptionsSnapshot{T}"/> and <see cref="IOptionsMonitor{T}"/> all create their options objects through this
+    /// factory.</summary>
     private sealed class ConsistentOptionsFactory<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T>(
         IEnumerable<IConfigureOptions<T>> setups, IEnumerable<IPostConfigureOptions<T>> postConfigures, IEnumerable<IValidateOptions<T>> validations)
         : OptionsFactory<T>(setups, postConfigures, validations), IOptionsFactory<T>

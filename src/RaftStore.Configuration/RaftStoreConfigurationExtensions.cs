@@ -14,7 +14,7 @@ public static class RaftStoreConfigurationExtensions
     /// read and there is no fallback; see <see cref="RaftStoreConfigurationOptions"/>. Disposing of the configuration ends the watch.</remarks>
     /// <param name="builder">The builder. The builder's other sources must define <c>ConnectionStrings:NAME</c>, and may set options in
     /// <c>RaftStore:Client</c>.</param>
-    /// <param name="connectionName">The name under <c>ConnectionStrings</c>.</param>
+    /// <param name="connectionName">The name of the connection string in the <c>ConnectionStrings</c> section.</param>
     /// <param name="prefix">The key prefix, which must end with <c>/</c> or <c>:</c>. The account needs permission to read the prefix.</param>
     /// <param name="configure">Sets options, such as the path of the cache file.</param>
     /// <exception cref="ArgumentException">The prefix or an option is invalid.</exception>
@@ -47,8 +47,8 @@ public static class RaftStoreConfigurationExtensions
         });
     }
 
-    /// <summary>Runs a function that sees each RaftStore source at a single revision, even during a reload. Use this method to read several keys, or to call
-    /// <c>Get&lt;T&gt;()</c> or <c>Bind</c>. This method takes no lock.</summary>
+    /// <summary>Runs a function that reads the configuration. All values that the function reads from a RaftStore source come from one revision, even during a
+    /// reload. Use this method to read several keys, or to call <c>Get&lt;T&gt;()</c> or <c>Bind</c>. This method takes no lock.</summary>
     /// <param name="configuration">A configuration or a section.</param>
     /// <param name="read">The function, which runs on the calling thread. The function must be synchronous, and must not return a lazy sequence.</param>
     public static T ReadConsistently<T>(this IConfiguration configuration, Func<IConfiguration, T> read)
@@ -99,7 +99,8 @@ public static class RaftStoreConfigurationExtensions
         return builder.Add(new RaftStoreConfigurationSource(prefix, options, others => readClientOptions(others, options.ConfigureClient)));
     }
 
-    /// <summary>Loads the other sources of a builder that has no values yet. Skips stream sources, because a stream can be read only once.</summary>
+    /// <summary>Builds a temporary configuration from the builder's non-RaftStore sources. Skips stream sources, because a stream can be read only
+    /// once.</summary>
     private static ConfigurationRoot BuildOtherSources(IConfigurationBuilder builder) => new(
     [
         .. builder.Sources.Where(source => source is not (RaftStoreConfigurationSource or StreamConfigurationSource))

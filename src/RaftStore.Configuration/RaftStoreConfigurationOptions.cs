@@ -6,12 +6,12 @@ namespace RaftStore.Configuration;
 public sealed class RaftStoreConfigurationOptions
 {
     /// <summary>A file that caches the latest values, so that the application can start while the store is down. Null by default. The file is replaced
-    /// atomically and is not encrypted. On Unix, only the owner can read the file; on Windows, the file inherits the directory's permissions. Give each source
-    /// its own file.</summary>
+    /// atomically and is not encrypted. On Unix, only the owner can read the file; on Windows, the file inherits the directory's permissions. Do not share a
+    /// cache file between configuration sources.</summary>
     public string? LastGoodCopyPath { get; set; }
 
-    /// <summary>Whether to start without values if the store is down and there is no usable cache file. The values are loaded once the store is back. Startup
-    /// still fails if the credentials are wrong or a permission is missing.</summary>
+    /// <summary>Whether to start without values if the store is down and there is no usable cache file. An optional source loads its values as soon as the
+    /// store is available again. Startup still fails if the credentials are wrong or a permission is missing.</summary>
     public bool Optional { get; set; }
 
     /// <summary>Configures the client that this source uses. <see cref="RaftStoreClientOptions.Timeout"/> limits how long startup waits for the store. If

@@ -34,7 +34,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private MemoryConfigurationProvider _values = Freeze([]);
     private Task? _saving;
 
-    /// <summary>The last revision read from the store. Loading values from the cache file does not set this field.</summary>
+    /// <summary>The last revision read from the store. The revision of the cache file is never stored here.</summary>
     private long _revision;
 
     public RaftStoreConfigurationProvider(string prefix, RaftStoreConfigurationOptions options, RaftStoreClientOptions clientOptions)
@@ -65,7 +65,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         while (Interlocked.CompareExchange(ref _values, after, before) != before);
     }
 
-    /// <summary>Waits for the first values. Later calls do nothing, because the watch keeps the values current.</summary>
+    /// <summary>Waits for the initial values. Calling this method again does nothing, because the watch keeps the values current.</summary>
     public override void Load()
     {
         if (_saving is null)
@@ -77,7 +77,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         _loaded.Task.GetAwaiter().GetResult();
     }
 
-    /// <summary>Stops the watch loop without waiting for it, because a reload callback on that loop may call this method.</summary>
+    /// <summary>Stops the watch loop. Waiting for the loop to end could deadlock, because a reload callback on the loop may call this method.</summary>
     public void Dispose()
     {
         _disposed.Cancel();
@@ -165,7 +165,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         }
         catch (Exception e)
         {
-            // A callback threw. The other callbacks still ran, and all callbacks stay registered.
+            // A reload callback threw. The exception does not prevent other reload callbacks from running, and does not unregister any.
             ConfigurationLog.CallbackFailed(_log, _prefix, view.Revision, e);
         }
     }
@@ -221,7 +221,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         }
     }
 
-    /// <summary>Makes <see cref="Load"/> throw. This method also stops the provider, because a provider that fails to load is never disposed of.</summary>
+    /// <summary>Makes <see cref="Load"/> throw. Also stops the background tasks, because nobody will dispose of a provider that failed to load.</summary>
     private void Fail(Exception failure)
     {
         _disposed.Cancel();

@@ -20,7 +20,7 @@ public sealed record ClusterStatus(
 
 /// <summary>Whether the cluster keeps a quorum if it loses one zone. Voters that have no zone are assumed to fail together with the lost zone.</summary>
 /// <param name="Voters">The number of voters in the zone.</param>
-/// <param name="SurvivesLoss">Whether a quorum remains without this zone, assuming that all other voters are healthy.</param>
+/// <param name="SurvivesLoss">Whether the voters in the other zones would form a quorum, if all of them were healthy.</param>
 /// <param name="SurvivesLossNow">Whether a quorum remains without this zone, counting only the voters that are healthy now; absent without a leader.</param>
 public sealed record ZoneStatus(string Name, int Voters, bool SurvivesLoss, bool? SurvivesLossNow = null);
 
@@ -76,9 +76,9 @@ public sealed record SnapshotTransfer(long HeldBytes, long Bytes);
 /// <param name="Peer">The HOST:PORT that other members connect to.</param>
 /// <param name="Client">The URL for clients, if known.</param>
 /// <param name="Promote">If false, the new member stays a learner after it has caught up; absent means true.</param>
-/// <param name="Instance">Sent only by a node that adds itself: the id of its data directory, as 16 hexadecimal digits.</param>
-/// <param name="Rejoin">Only with <paramref name="Instance"/>. If true, the node replaces the existing member with the same name and peer address, which had a
-/// different data directory.</param>
+/// <param name="Instance">The id of the new node's data directory, as 16 hexadecimal digits. Present only if the node itself asks to join.</param>
+/// <param name="Rejoin">Only with <paramref name="Instance"/>. True if the node is rejoining with a new data directory. The node then replaces the member that
+/// has the same name and peer address.</param>
 /// <param name="Zone">The zone, in the same format as a member name. When the new node starts, its <c>--zone</c> flag overrides this field. This field is
 /// ignored if the cluster's rules version is below 5.</param>
 /// <param name="LeaderPriority">The leader priority, from -1,000,000 to 1,000,000. When the new node starts, its <c>--leader-priority</c> flag overrides this
@@ -102,8 +102,9 @@ public sealed record UpdateMemberRequest(string? Peer = null, string? Client = n
 /// <param name="Id">The id of the member that was added, changed or removed.</param>
 /// <param name="Name">The member's name; null if it was removed.</param>
 /// <param name="Members">All members after the change.</param>
-/// <param name="Configuration">The member list, encoded as in the Raft log. A joining node needs this list.</param>
-/// <param name="Warning">Present if this change leaves the cluster unable to survive the loss of a zone. A warning does not prevent the change.</param>
+/// <param name="Configuration">The member list, encoded as in the Raft log. A joining node needs the encoded member list to start.</param>
+/// <param name="Warning">Present if this change leaves the cluster unable to survive the loss of a zone. The membership change takes effect despite the
+/// warning.</param>
 public sealed record MemberChangeResponse(
     string Id,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Name = null,
@@ -134,11 +135,11 @@ public sealed record FinalizeUpgradeResponse(int RulesVersion, int PreviousRules
 
 /// <summary>The progress of the repair of a quarantined member.</summary>
 /// <param name="Stage">One of <c>waiting</c>, <c>receiving</c> (the leader's snapshot), <c>loading</c>, <c>lifting</c> (the quarantine) or <c>done</c>.</param>
-/// <param name="SnapshotIndex">The index of the last log entry in the leader's snapshot; 0 until a snapshot arrives. The index stays 0 if an operator chose to
-/// keep the member's state.</param>
+/// <param name="SnapshotIndex">The index of the last log entry in the leader's snapshot; 0 until a snapshot arrives. The snapshot index stays 0 if the operator
+/// chose a repair that keeps the member's own state.</param>
 /// <param name="ReceivedBytes">How many bytes of the leader's snapshot the member has received.</param>
 /// <param name="LengthBytes">The size of the snapshot; 0 while unknown.</param>
-/// <param name="Id">The member's id. A node's own status omits the id and the name.</param>
+/// <param name="Id">The member's id. The member's id and name are omitted when this object is part of a <c>NodeStatus</c>.</param>
 public sealed record RepairProgress(
     string Stage,
     long SnapshotIndex,

@@ -44,6 +44,6 @@ public static class ErrorTypes
     /// <summary>503: the node cannot serve linearizable reads.</summary>
     public const string NotReady = Prefix + "not-ready";
 
-    /// <summary>507: the write would exceed the quota of a prefix. The rest of the store is not affected.</summary>
+    /// <summary>507: the write would exceed the quota of a prefix. Keys outside the prefix can still be written.</summary>
     public const string PrefixQuotaReached = Prefix + "prefix-quota-reached";
 }

@@ -3,9 +3,10 @@ namespace RaftStore.Contracts;
 /// <summary>The body of <c>POST /v1/faults</c>. Omitted fields keep their values.</summary>
 /// <param name="To">The names or ids of members. The fault affects the messages that this node sends to these members.</param>
 /// <param name="From">The names or ids of members. The fault affects the messages that this node receives from these members.</param>
-/// <param name="Drop">Whether the affected messages are dropped. To clear the fault, set this field to false and omit the delay.</param>
-/// <param name="DelayMs">The delay of the affected messages, 0 to 60,000.</param>
-/// <param name="StallLogMs">The delay of each log write, 0 to 600,000.</param>
+/// <param name="Drop">Whether the affected messages are dropped. To stop both dropping and delaying messages, set this field to false and omit the
+/// delay.</param>
+/// <param name="DelayMs">How long to delay the affected messages, from 0 to 60,000 ms.</param>
+/// <param name="StallLogMs">How long to delay each log write, from 0 to 600,000 ms.</param>
 /// <param name="TickFactor">The speed of the node's clock, 0.1 to 10; 1 is normal.</param>
 /// <param name="Reset">The names or ids of members. This node closes its current connections to the listed members, which may then reconnect.</param>
 public sealed record FaultsRequest(

@@ -4,9 +4,9 @@ namespace RaftStore.Contracts;
 
 /// <summary>A key, or a prefix that ends with <c>/</c>.</summary>
 /// <param name="Key">The whole key or prefix, base64 in JSON.</param>
-/// <param name="Keys">The number of keys with the prefix; 1 for a key.</param>
-/// <param name="Bytes">The size of the current keys and values, before compression. In a <see cref="PrefixPage"/>, entries that are prefixes omit this
-/// field.</param>
+/// <param name="Keys">The number of keys with the prefix, or 1 if the entry is a single key.</param>
+/// <param name="Bytes">The size of the current keys and values, before compression. A <see cref="PrefixPage"/> reports sizes only for keys, not for
+/// prefixes.</param>
 public sealed record PrefixEntry(byte[] Key, bool IsPrefix, long Keys, long? Bytes = null);
 
 /// <summary>The response to <c>GET /v1/prefixes</c>: the keys and prefixes one level below a prefix, in byte order.</summary>
@@ -15,22 +15,22 @@ public sealed record PrefixEntry(byte[] Key, bool IsPrefix, long Keys, long? Byt
 public sealed record PrefixPage(long Revision, long Keys, IReadOnlyList<PrefixEntry> Entries, string? Cursor = null);
 
 /// <summary>The response to <c>GET /v1/prefixes/largest</c>.</summary>
-/// <param name="Revision">The revision that was measured. The measured revision may be older than the current revision, because results are cached.</param>
+/// <param name="Revision">The revision that was measured. The sizes are cached, so they may describe an older revision than the current one.</param>
 /// <param name="Keys">The number of keys with the requested prefix.</param>
 /// <param name="Bytes">The total size of the keys and values with the requested prefix.</param>
-/// <param name="Entries">The 20 largest keys and prefixes, largest first. If all keys begin with the same path segments, the entries are taken from the level
-/// below those segments.</param>
+/// <param name="Entries">The 20 keys or prefixes that use the most space, largest first. Leading path segments that all keys share are skipped, and the next
+/// level is listed.</param>
 public sealed record PrefixSizes(long Revision, long Keys, long Bytes, IReadOnlyList<PrefixEntry> Entries);
 
 /// <summary>The response to <c>GET /v1/traffic</c>: estimates for the requests that one node has served recently.</summary>
-/// <param name="DurationMs">The length of the sampling period; 0 if this request started the sampling.</param>
+/// <param name="DurationMs">How long the node has sampled its traffic for this report; 0 if sampling has only just started with this request.</param>
 /// <param name="Keys">Up to 20 keys that the caller may read, most accessed first.</param>
 /// <param name="Clients">Up to 20 clients, busiest first.</param>
 public sealed record TrafficReport(long DurationMs, IReadOnlyList<HotKey> Keys, IReadOnlyList<BusyClient> Clients);
 
 /// <summary>How often a key was accessed.</summary>
 /// <param name="Key">The key, base64 in JSON.</param>
-/// <param name="IsPrefix">True if <paramref name="Key"/> holds only a prefix, because the request was for a range or the key is longer than 256 bytes.</param>
+/// <param name="IsPrefix">True if <paramref name="Key"/> is a prefix. Prefixes are reported for range requests, and for keys longer than 256 bytes.</param>
 public sealed record HotKey(byte[] Key, bool IsPrefix, long Reads, long Writes);
 
 /// <summary>How many keys and ranges a client accessed.</summary>
@@ -43,7 +43,7 @@ public sealed record ClusterEventList(IReadOnlyList<ClusterEvent> Events);
 
 /// <summary>An election or a membership change, as one node saw it.</summary>
 /// <param name="Time">When the node observed the event, according to the node's clock.</param>
-/// <param name="AgeMs">The age of the event. The age is correct even if the wall clock is wrong.</param>
+/// <param name="AgeMs">The time since the event, in milliseconds. The event's age is measured independently of the wall clock.</param>
 /// <param name="Kind">One of <c>started</c>, <c>leader-elected</c>, <c>leader-lost</c>, <c>leader-regained</c>, <c>stepped-down</c>, <c>member-added</c>,
 /// <c>member-promoted</c> or <c>member-removed</c>.</param>
 /// <param name="MemberId">The id of the member that the event is about.</param>

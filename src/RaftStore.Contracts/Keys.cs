@@ -14,7 +14,7 @@ public sealed class KvItem
     /// <summary>The revision that created the key. If the key was deleted and written again, this is the revision that recreated it.</summary>
     public required long CreateRevision { get; init; }
 
-    /// <summary>The revision that wrote this version. <c>If-Match</c> is compared with this revision.</summary>
+    /// <summary>The revision that wrote this version. A conditional write compares its <c>If-Match</c> header with the mod revision.</summary>
     public required long ModRevision { get; init; }
 
     /// <summary>How many times the key was written since it was created; 1 for a new key.</summary>
@@ -50,8 +50,8 @@ public sealed record DeleteResponse(long Revision, long Deleted, KvItem? Prev = 
 public sealed record ListResponse(long Revision, long Count, bool More = false, string? Cursor = null, IReadOnlyList<KvItem>? Items = null);
 
 /// <summary>The data of one server-sent event of <c>GET /v1/watch</c>.</summary>
-/// <param name="Revision">In <c>change</c> and <c>progress</c>: the revision up to which every change has been sent.</param>
-/// <param name="Events">In <c>change</c>: all changes of that revision, in the order of their operations.</param>
+/// <param name="Revision">For <c>change</c> and <c>progress</c> events, the revision up to which every change has been sent.</param>
+/// <param name="Events">For a <c>change</c> event, all changes of the event's revision, in the order in which they were applied.</param>
 /// <param name="Resume">The first revision that can still be watched. Only the <c>compacted</c> and <c>lagging</c> events have this field, and both end the
 /// watch.</param>
 public sealed record WatchMessage(long Revision = 0, IReadOnlyList<WatchEvent>? Events = null, long Resume = 0);

@@ -8,7 +8,7 @@ namespace RaftStore.Contracts;
 public sealed record GrantLeaseRequest(string Ttl, string? Id = null);
 
 /// <summary>A lease or a session.</summary>
-/// <param name="Id">A decimal number, a string in JSON.</param>
+/// <param name="Id">The lease's id, written in JSON as a decimal string.</param>
 /// <param name="Ttl">How long the lease lives after each renewal, as a duration.</param>
 /// <param name="Remaining">The time until the lease expires, as a duration; set only when the lease is read. The remaining time may be overestimated by up to a
 /// second.</param>
@@ -31,9 +31,9 @@ public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases, bool? More = nul
 /// <summary>The body of <c>POST /v1/locks/{name}</c>.</summary>
 /// <param name="Ttl">The time to live of the lock's lease: a duration of at least <c>1s</c>.</param>
 /// <param name="Wait">How long to wait for the lock, as a duration; <c>0s</c> does not wait.</param>
-/// <param name="Owner">The caller's name. If the lock's current holder has the same name, the request returns the existing fencing token.</param>
-/// <param name="Detached">If true, the server responds at once, and the caller stays in the lock's queue without keeping a connection open. A queued caller
-/// gets status 202 and token 0.</param>
+/// <param name="Owner">The caller's name. If an owner with this name already holds the lock, the request returns the existing fencing token.</param>
+/// <param name="Detached">True to get a response at once. The caller then keeps its place in the lock's queue without holding a connection open. A queued
+/// caller gets status 202 and token 0.</param>
 public sealed record AcquireLockRequest(string Ttl = "10s", string Wait = "30s", string? Owner = null, bool? Detached = null);
 
 /// <summary>A lock that is held.</summary>

@@ -13,8 +13,8 @@ namespace RaftStore.Contracts;
 /// <param name="DurableIndex">The last entry synced to the node's disk.</param>
 /// <param name="FirstIndex">The index of the first log entry that the node holds in memory.</param>
 /// <param name="SnapshotIndex">The last entry in the newest snapshot; 0 if there is none.</param>
-/// <param name="Revision">The store's revision on this node. While a snapshot is loading, the fields from <c>revision</c> to <c>quota</c> are
-/// absent.</param>
+/// <param name="Revision">The store's revision on this node. While a snapshot is loading, the response omits all fields from <c>revision</c> through
+/// <c>quota</c>.</param>
 /// <param name="CompactedRevision">The oldest revision that can still be read.</param>
 /// <param name="RulesVersion">The version of the rules that the cluster uses to apply commands.</param>
 /// <param name="MaxRulesVersion">The newest rules version that this node supports.</param>
@@ -27,8 +27,8 @@ namespace RaftStore.Contracts;
 /// <param name="Loading">Present only while the node loads a snapshot.</param>
 /// <param name="Divergence">Present only while the node is quarantined.</param>
 /// <param name="Repair">Present only while a quarantined node is being repaired.</param>
-/// <param name="StateHash">The state hash at the log index given by the <c>at</c> parameter; null if there is no hash yet. The default for <c>at</c> is the
-/// applied index, rounded down to a multiple of 1,000.</param>
+/// <param name="StateHash">The state hash at the log index given by the <c>at</c> parameter; null if there is no hash yet. If the request has no <c>at</c>
+/// parameter, the node uses its applied index, rounded down to a multiple of 1,000.</param>
 /// <param name="Detail">What the starting node is doing or waiting for; absent once it has started.</param>
 /// <param name="Time">The node's wall clock, in UTC.</param>
 public sealed record NodeStatus(
@@ -49,11 +49,11 @@ public sealed record NodeStatus(
     /// <summary>True while this node's automatic backups are failing; otherwise absent. <see cref="BackupStatus.LastError"/> has the reason.</summary>
     public bool? BackupsFailing { get; init; }
 
-    /// <summary>The five clients with the most requests in this node's fair queues; absent if no request is queued. Needs the permission
-    /// <c>metrics</c>.</summary>
+    /// <summary>The five clients with the most requests in this node's fair queues; absent if no request is queued. Only callers with the <c>metrics</c>
+    /// permission see this field.</summary>
     public IReadOnlyList<QueuedClient>? Queued { get; init; }
 
-    /// <summary>True while a log write has been pending for the maximum election timeout; otherwise absent.</summary>
+    /// <summary>True if a write to the Raft log has been stuck for longer than the maximum election timeout; otherwise absent.</summary>
     public bool? DiskStuck { get; init; }
 
     /// <summary>The node's <c>--zone</c>; absent if it has none. For the zone in the cluster's configuration, see <see cref="ClusterMember.Zone"/>.</summary>
@@ -72,7 +72,7 @@ public sealed record QueuedClient(string Client, string Level, int Waiting);
 /// <summary>A node's client connections.</summary>
 /// <param name="Open">The number of open connections.</param>
 /// <param name="Limit">The maximum number of open connections.</param>
-/// <param name="LimitedBy">What sets the limit: <c>connection-limit</c>, <c>max-memory</c> or <c>open-files</c>.</param>
+/// <param name="LimitedBy">What determines the maximum number of connections: <c>connection-limit</c>, <c>max-memory</c> or <c>open-files</c>.</param>
 public sealed record ConnectionUse(int Open = 0, int Limit = 0, string? LimitedBy = null);
 
 /// <summary>A node's <c>--heartbeat-interval</c> and <c>--election-timeout-min</c>, in milliseconds.</summary>
@@ -83,7 +83,8 @@ public sealed record StartupStatus(string Name, string Phase, string Detail, lon
 
 /// <summary>How full the store is on a node.</summary>
 /// <param name="UsedBytes">The bytes that count towards the quota; needs the permission <c>metrics</c>.</param>
-/// <param name="HistoryBytes">The size of the history. History is compacted when puts need the space. Requires the <c>metrics</c> permission.</param>
+/// <param name="HistoryBytes">The size of the history. When the store needs space for new puts, it compacts the history. Requires the <c>metrics</c>
+/// permission.</param>
 /// <param name="LimitBytes">The cluster's quota or the node's own, whichever is lower.</param>
 /// <param name="Alarm">True if puts are refused, or soon will be.</param>
 /// <param name="ReadOnly">True if the cluster refuses every put.</param>
@@ -101,8 +102,8 @@ public sealed record CertificateInfo(string For, DateTime NotAfter, DateTime? Ca
 /// <summary>A node's memory.</summary>
 /// <param name="UsedBytes">The resident memory of the process.</param>
 /// <param name="LimitBytes">The budget, <c>--max-memory</c>.</param>
-/// <param name="Parts">Estimated bytes of <c>state</c>, <c>history</c>, <c>reclaimable</c>, <c>log</c>, <c>requests</c>, <c>responses</c> and
-/// <c>watches</c>; needs the permission <c>metrics</c>.</param>
+/// <param name="Parts">The estimated memory use of each component, in bytes. The components are <c>state</c>, <c>history</c>, <c>reclaimable</c>, <c>log</c>,
+/// <c>requests</c>, <c>responses</c> and <c>watches</c>. Only callers with the <c>metrics</c> permission see this field.</param>
 public sealed record MemoryUse(long UsedBytes = 0, long LimitBytes = 0, IReadOnlyDictionary<string, long>? Parts = null);
 
 /// <summary>The median, 99th percentile and maximum duration of the last 1,024 log writes, sync included, in microseconds.</summary>
@@ -112,8 +113,8 @@ public sealed record SyncLatency(long P50Us = 0, long P99Us = 0, long MaxUs = 0)
 public sealed record LoadProgress(long SnapshotIndex, long LoadedBytes, long LengthBytes);
 
 /// <summary>The comparison of state hashes that put a node into quarantine.</summary>
-/// <param name="Index">The applied index at which the hashes differ.</param>
-/// <param name="HasMajority">True if a majority of the nodes reported <paramref name="OtherHash"/>.</param>
+/// <param name="Index">The log index at which this node's state hash differs from another node's.</param>
+/// <param name="HasMajority">True if a majority of the nodes agree on the conflicting hash, <paramref name="OtherHash"/>.</param>
 public sealed record DivergenceInfo(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
 /// <summary>The hash of the replicated state, in hexadecimal. All nodes have the same hash at the same applied index.</summary>

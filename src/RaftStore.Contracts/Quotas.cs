@@ -5,7 +5,7 @@ namespace RaftStore.Contracts;
 /// <param name="MaxKeys">The limit on the number of keys with the prefix; absent for none.</param>
 public sealed record SetQuotaRequest(long? MaxBytes = null, long? MaxKeys = null);
 
-/// <summary>The quota of a prefix, and its usage. Usage can exceed a limit only if the limit was set lower than the existing usage.</summary>
+/// <summary>The quota of a prefix, and its usage. A prefix can be over its quota only if it already held too much when the quota was set.</summary>
 /// <param name="UsedBytes">The bytes of the prefix's current keys and values. History does not count.</param>
 /// <param name="UsedKeys">The number of keys with the prefix.</param>
 /// <param name="MaxBytes">Absent if bytes are not limited.</param>

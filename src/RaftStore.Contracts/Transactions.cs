@@ -37,11 +37,11 @@ public abstract record KeySelector
 /// <summary>A condition that must hold for every selected key. If the range is empty, the condition is evaluated as for a missing key.</summary>
 /// <param name="Target">The field to compare: <c>version</c>, <c>createRevision</c>, <c>modRevision</c>, <c>value</c>, <c>lease</c> or <c>exists</c>.</param>
 /// <param name="Op">The operator: <c>=</c>, <c>!=</c>, <c>&lt;</c> or <c>&gt;</c>.</param>
-/// <param name="Value">The value to compare with. Use a string if the target is <c>value</c> or <c>lease</c>, a Boolean if it is <c>exists</c>, and a number
-/// otherwise.</param>
+/// <param name="Value">The value to compare with. The JSON type depends on the target: a string for <c>value</c> and <c>lease</c>, a Boolean for <c>exists</c>,
+/// and a number for all others.</param>
 public sealed record TransactionCompare(string Target, string Op, JsonElement Value) : KeySelector;
 
-/// <summary>One operation of a transaction. Exactly one field is set.</summary>
+/// <summary>One operation of a transaction: exactly one put, delete, get or nested transaction.</summary>
 public sealed record TransactionOperation(PutOperation? Put = null, DeleteOperation? Delete = null, GetOperation? Get = null, TransactionRequest? Txn = null);
 
 /// <summary>Writes one key.</summary>

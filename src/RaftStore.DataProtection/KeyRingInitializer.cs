@@ -9,7 +9,7 @@ namespace RaftStore.DataProtection;
 
 /// <summary>Loads the key ring under a lock, before the host's other services start.</summary>
 /// <remarks>Without the lock, instances that start together on an empty key ring would each create a key, and could reject each other's cookies for up to a
-/// day. An unknown key makes Data Protection reload the key ring, but only during the first two minutes after startup.</remarks>
+/// day. Data Protection does reload the key ring when it sees an unknown key, but only in the first two minutes after startup.</remarks>
 internal sealed partial class KeyRingInitializer(IOptions<KeyManagementOptions> options, IDataProtectionProvider protection, ILogger<KeyRingInitializer> log)
     : IHostedLifecycleService
 {

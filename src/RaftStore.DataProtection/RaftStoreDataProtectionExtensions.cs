@@ -12,8 +12,8 @@ public static class RaftStoreDataProtectionExtensions
     /// <remarks>The keys are stored unencrypted, unless you also call a <c>ProtectKeysWith…</c> method. On .NET 10, keys can be deleted through
     /// <c>XmlKeyManager.DeleteKeys</c>.</remarks>
     /// <param name="builder">The result of <c>AddDataProtection</c>.</param>
-    /// <param name="prefix">The key prefix, which must end with <c>/</c>. The account needs read and write access to the prefix. Keys with another <c>/</c>
-    /// after the prefix are ignored.</param>
+    /// <param name="prefix">The key prefix, which must end with <c>/</c>. The account needs read and write access to the prefix. Only keys directly below the
+    /// prefix are read: a key is ignored if the rest of its name contains a <c>/</c>.</param>
     /// <param name="clientKey">The service key of the <see cref="IRaftStoreClient"/>; null for the default client.</param>
     /// <exception cref="ArgumentException">The prefix does not end with a slash.</exception>
     public static IDataProtectionBuilder PersistKeysToRaftStore(

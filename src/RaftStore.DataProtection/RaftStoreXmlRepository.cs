@@ -8,8 +8,8 @@ using RaftStore.Client;
 
 namespace RaftStore.DataProtection;
 
-/// <summary>Stores each XML element under the key <c>PREFIX + FRIENDLY_NAME + "." + HASH</c>. The content hash distinguishes elements with the same name. The
-/// hash also makes storing idempotent, which matters because a second copy of an element would break the whole key ring.</summary>
+/// <summary>Stores each XML element under the key <c>PREFIX + FRIENDLY_NAME + "." + HASH</c>. The content hash distinguishes elements with the same name.
+/// Storing an element twice writes the same key, which matters because a duplicate element would break the whole key ring.</summary>
 [SuppressMessage("Usage", "VSTHRD002", Justification = "The interface is synchronous, and the client never uses the caller's synchronization context.")]
 internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string prefix)
 #if NET9_0_OR_GREATER
@@ -18,8 +18,8 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     : IXmlRepository
 #endif
 {
-    /// <summary>The maximum length of an element's friendly name; longer names are truncated. Data Protection's own names are about half as long as this
-    /// limit.</summary>
+    /// <summary>The maximum length of an element's friendly name; longer names are truncated. The names that Data Protection generates have about 50
+    /// characters.</summary>
     private const int MaxNameLength = 100;
 
     private const int HashBytes = 16;
@@ -37,7 +37,7 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     /// <summary>Takes the lock that instances hold while they first load the key ring.</summary>
     public async Task<ILockHandle?> TryLockAsync(TimeSpan wait, CancellationToken cancellationToken)
     {
-        // Check with a read that the store is up. During an outage, a read times out, whereas a lock request keeps waiting.
+        // Read first, to fail if the store is down. A lock request would keep waiting during an outage.
         await client.GetRevisionAsync(cancellationToken).ConfigureAwait(false);
         return await client.Locks.TryAcquireAsync($"{prefix}lock", wait, cancellationToken).ConfigureAwait(false);
     }

@@ -17,8 +17,8 @@ public sealed class RaftStoreDistributedLock : IDistributedLock
     internal RaftStoreDistributedLock(string name, string storeName, ILockClient locks, LockOptions options) =>
         (Name, _storeName, _locks, _options) = (name, storeName, locks, options);
 
-    /// <summary>The name that the lock was created with. The name in the store may differ, because it may be prefixed or hashed. A handle's fence contains the
-    /// name in the store.</summary>
+    /// <summary>The name that the lock was created with. The store may know the lock under a prefixed or hashed name. To get the stored name, read a handle's
+    /// fence.</summary>
     public string Name { get; }
 
     /// <summary>Acquires the lock. By default, this method does not wait if the lock is held.</summary>

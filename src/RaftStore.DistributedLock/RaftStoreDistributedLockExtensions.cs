@@ -10,7 +10,7 @@ namespace Microsoft.Extensions.DependencyInjection;
 public static class RaftStoreDistributedLockExtensions
 {
     /// <summary>Registers one singleton as <see cref="IDistributedLockProvider"/> and as <see cref="RaftStoreDistributedLockProvider"/>. The provider uses the
-    /// registered <see cref="IRaftStoreClient"/>. An invalid option fails when the host starts.</summary>
+    /// registered <see cref="IRaftStoreClient"/>. The options are validated when the host starts.</summary>
     public static IServiceCollection AddRaftStoreDistributedLock(this IServiceCollection services, Action<RaftStoreDistributedLockOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);

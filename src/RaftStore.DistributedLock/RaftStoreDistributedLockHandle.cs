@@ -20,8 +20,8 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
     }
 
     /// <summary>The fence that makes a write conditional on holding this lock. Pass the fence to <c>Txn().Fenced</c>, or assign it to
-    /// <see cref="PutOptions.Fence"/>. The store refuses the write if the lock has been lost or released. The fence also blocks writes from a paused process
-    /// that has not noticed the loss yet.</summary>
+    /// <see cref="PutOptions.Fence"/>. The store refuses the write if the lock has been lost or released. The fence works even if this process was paused and
+    /// has not yet noticed that it lost the lock.</summary>
     public Fence Fence => _held.Fence;
 
     /// <summary>A number that increases with each new holder of the lock. Another system can remember the highest token, and refuse lower tokens.</summary>
@@ -60,8 +60,8 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
 
     private void OnLost()
     {
-        // The client reports each lost lock on a dedicated thread. The cancellation callbacks run on the dedicated thread, so a starved thread pool does not
-        // delay them.
+        // The client calls this method on a dedicated thread. The callbacks of HandleLostToken run on that thread too, so a starved thread pool cannot delay
+        // them.
         if (!_isDisposed)
         {
             _lost.Cancel();

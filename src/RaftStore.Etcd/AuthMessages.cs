@@ -33,7 +33,7 @@ public sealed record UserAddOptions
     [ProtoMember(1)] public bool NoPassword { get; init; }
 }
 
-/// <summary>One message type for several etcd requests that name a user or a role. The requests can share a type because their protobuf fields are
+/// <summary>One message type for several etcd requests that name a user or a role. One type is enough, because the protobuf fields of these requests are
 /// compatible.</summary>
 [ProtoContract]
 public sealed record AuthNameRequest

@@ -62,7 +62,8 @@ internal static class EtcdJson
 
     private static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
 
-    /// <summary>Copies JSON, renames its fields as in <c>rpc.proto</c>, and drops ignored fields. The serializer accepts only one name per field.</summary>
+    /// <summary>Copies JSON, renames its fields as in <c>rpc.proto</c>, and drops ignored fields. Renaming is needed because protobuf's JSON allows two
+    /// spellings of a field name, but the serializer accepts only one.</summary>
     private static void Normalize(JsonElement value, JsonTypeInfo type, Utf8JsonWriter target)
     {
         if (value.ValueKind == JsonValueKind.Object && type.Kind == JsonTypeInfoKind.Object)

@@ -101,7 +101,7 @@ internal static class EtcdMarshaller<T>
     {
         if (message is WatchResponse { EncodedEvents: { } events })
         {
-            // Setting the length first lets gRPC write straight to the connection.
+            // Set the payload length first, so that gRPC can write to the connection without an intermediate buffer.
             byte[] head = Encode(message, new ArrayBufferWriter<byte>());
             context.SetPayloadLength(head.Length + events.Sum(encoded => encoded.Length));
             IBufferWriter<byte> target = context.GetBufferWriter();

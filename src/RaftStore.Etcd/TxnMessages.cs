@@ -25,7 +25,7 @@ public enum CompareTarget
     Lease,
 }
 
-/// <summary>A comparison. <see cref="Target"/> selects which of the five operand fields is used.</summary>
+/// <summary>A comparison. The message has five operand fields, and <see cref="Target"/> says which one to compare with.</summary>
 [ProtoContract]
 public sealed record Compare
 {

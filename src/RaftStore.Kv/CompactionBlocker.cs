@@ -3,7 +3,7 @@ namespace RaftStore.Kv;
 /// <summary>The condition that automatic compaction is waiting for.</summary>
 public enum CompactionBlocker
 {
-    /// <summary>No revision can be dropped, now or after waiting.</summary>
+    /// <summary>Compaction has nothing to drop, and waiting will not change that.</summary>
     Nothing,
 
     /// <summary>Time must pass: the oldest revision may be dropped once it is old enough.</summary>

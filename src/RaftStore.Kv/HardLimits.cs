@@ -16,8 +16,8 @@ public static class HardLimits
     /// <summary>Maximum number of keys in one range delete, transaction or lease before rules version 3.</summary>
     public const int MaxRangeKeys = 10_000;
 
-    /// <summary>Maximum encoded bytes of the items in one result. The limit is large enough for one item of the maximum size. A forwarded result of this size
-    /// still fits in one frame, even with <see cref="MaxPlainOperations"/> operations.</summary>
+    /// <summary>Maximum encoded bytes of the items in one result. The limit is large enough for one item of the maximum size. A result with this many bytes of
+    /// items can still be forwarded in one peer frame, even with <see cref="MaxPlainOperations"/> operations.</summary>
     public const int MaxResultBytes = MaxValueBytes + (16 << 10);
 
     /// <summary>Maximum total comparisons and operations of a transaction, in the HTTP API and before rules version 4.</summary>

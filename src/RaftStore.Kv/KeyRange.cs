@@ -4,8 +4,9 @@ namespace RaftStore.Kv;
 /// <param name="Start">The start of the range, inclusive; empty to start with the first key.</param>
 /// <param name="End">The end of the range, exclusive; null for no end. A zero-length end is not the same as null: a zero-length end makes the range
 /// empty.</param>
-/// <remarks>Prefer <see cref="From"/> and <see cref="Between"/>. Do not pass an expression like <c>c ? end : null</c> as the end. If <c>end</c> is a memory or
-/// an array, C# converts the null in that expression to an empty memory. An empty end makes the range empty instead of unbounded.</remarks>
+/// <remarks>Prefer <see cref="From"/> and <see cref="Between"/>. Do not pass an expression like <c>c ? end : null</c> as the end. If <c>end</c> is an array or
+/// a <c>ReadOnlyMemory</c>, C# implicitly converts the <c>null</c> to an empty <c>ReadOnlyMemory</c>. An empty end makes the range empty instead of
+/// unbounded.</remarks>
 public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End)
 {
     /// <summary>Every key from <paramref name="start"/> onwards.</summary>

@@ -5,9 +5,9 @@ namespace RaftStore.Kv;
 /// allowed range.</summary>
 public sealed record KvLimits
 {
-    /// <summary>The bytes charged to the quota for each version, in addition to its key and value. About half of the overhead pays for the version's metadata,
-    /// index entry and history entry. The rest of the overhead reserves space for a tombstone, so that a full store has enough memory to delete
-    /// everything.</summary>
+    /// <summary>The bytes charged to the quota for each version, in addition to its key and value. About half of the per-version overhead covers the version's
+    /// metadata, index entry and history entry. The other half reserves space for the key's future tombstone, so that even a full store has enough memory to
+    /// delete all its keys.</summary>
     public const int VersionOverheadBytes = 80;
 
     /// <summary>The bytes charged to the quota for each tombstone.</summary>
@@ -16,7 +16,8 @@ public sealed record KvLimits
     /// <summary>The value of a limit that is not set. Leaving a limit unset requires rules version 3.</summary>
     public const long None = 1L << 60;
 
-    /// <summary>The per-version overhead before rules version 3, in bytes. This overhead counts only towards the history limit, not the quota.</summary>
+    /// <summary>The per-version overhead before rules version 3, in bytes. Rules versions 1 and 2 count the overhead towards the history limit, but not towards
+    /// the quota.</summary>
     internal const int VersionOverheadBytesBeforeV3 = 128;
 
     /// <summary>The limits that a new store starts with, under rules version 1. See <see cref="Upgrade"/>.</summary>
@@ -71,8 +72,8 @@ public sealed record KvLimits
         && MinHistoryRevisions >= 0
         && MaxClientLeases >= 0;
 
-    /// <summary>Returns the limits after an upgrade from the previous rules version. Any limit that is still at the old version's default changes to the new
-    /// version's default.</summary>
+    /// <summary>Returns the limits after an upgrade from the previous rules version. A limit that still has its old default value is set to the new
+    /// default.</summary>
     internal KvLimits Upgrade(RulesVersion version) => version switch
     {
         RulesVersion.V3 => this with

@@ -26,11 +26,11 @@ public enum KvStatus : byte
     /// <summary>The requested revision is above the store's current revision; nothing changed.</summary>
     FutureRevision = 6,
 
-    /// <summary>For a transaction: a comparison did not hold, so the failure branch was executed. The <see cref="KvResult.Deleted"/> field holds the
-    /// comparison's zero-based index, and <see cref="KvResult.Previous"/> is the item that was compared.</summary>
+    /// <summary>For a transaction: a comparison did not hold, so the failure branch was executed. The <see cref="KvResult.Deleted"/> field is reused for the
+    /// zero-based index of the failed comparison. <see cref="KvResult.Previous"/> holds the item that failed the comparison.</summary>
     ComparisonFailed = 7,
 
-    /// <summary>The lease does not exist, or belongs exclusively to another key; nothing changed.</summary>
+    /// <summary>The lease does not exist, or is another key's single-key lease; nothing changed.</summary>
     LeaseNotFound = 8,
 
     /// <summary>The lease already exists; nothing changed.</summary>
@@ -39,7 +39,8 @@ public enum KvStatus : byte
     /// <summary>The lease already has <see cref="Tables.KvLease.MaxKeys"/> keys; nothing changed.</summary>
     LeaseFull = 10,
 
-    /// <summary>Another owner holds the lock; nothing changed. <see cref="KvResult.Previous"/> is an item whose value names the current owner.</summary>
+    /// <summary>Another owner holds the lock; nothing changed. The name of the lock's current owner is returned as the value of the
+    /// <see cref="KvResult.Previous"/> item.</summary>
     LockHeld = 11,
 
     /// <summary>The fencing token does not match the lock's holder; nothing changed. <see cref="KvResult.Previous"/> describes the holder, if any.</summary>
@@ -51,15 +52,15 @@ public enum KvStatus : byte
     /// <summary>Too many idempotency keys are remembered; nothing changed.</summary>
     TooManyKeys = 14,
 
-    /// <summary>The idempotency key's result was discarded, or its session has ended. The store cannot tell whether the write already ran, so the write was
-    /// refused.</summary>
+    /// <summary>The idempotency key's session has ended, or the result stored for the key was discarded. The store cannot tell whether the write already ran,
+    /// so the write was refused.</summary>
     SessionExpired = 15,
 
     /// <summary>The put asked to keep the key's value or lease, but the key does not exist; nothing changed.</summary>
     KeyNotFound = 16,
 
-    /// <summary>The command was executed, but its result was too long to remember or to forward. <see cref="KvResult.Version"/> is 1 if the command was a
-    /// transaction and a comparison failed.</summary>
+    /// <summary>The command was executed, but its result was too long to remember or to forward. For a transaction, <see cref="KvResult.Version"/> is reused as
+    /// a flag: 1 means that a comparison failed.</summary>
     ResultForgotten = 17,
 
     /// <summary>The caller lacks a permission; nothing changed, and nothing was looked up.</summary>
@@ -88,7 +89,8 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 /// <param name="Revision">The store's revision after the command.</param>
 /// <param name="Version">For a put: the key's new version.</param>
 /// <param name="Deleted">For a delete: how many keys it removed.</param>
-/// <param name="Previous">The key's previous item, if any. The item is returned only if the command asked for it or the condition failed.</param>
+/// <param name="Previous">The key's previous item, if any. The previous item is returned only if the command asked for it, or if the command's condition
+/// failed.</param>
 /// <remarks>
 /// Encoded, little-endian:
 /// <code>
@@ -150,7 +152,8 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// <summary>The lease that the command granted or renewed, if any.</summary>
     public LeaseGrant? Lease { get; init; }
 
-    /// <summary>The prefix quota that the write would have exceeded, or the prefix quota that the command set or removed. Null for all other results.</summary>
+    /// <summary>The prefix quota that the write would have exceeded, or the prefix quota that the command set or removed. Null if the result involves no prefix
+    /// quota.</summary>
     public PrefixQuota? Quota { get; init; }
 
     /// <summary>The length of the encoded result in bytes.</summary>

@@ -23,7 +23,7 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     /// <summary>The maximum number of quotas. Each quota adds up to five series to the metrics, and a record to each file of archived changes.</summary>
     public const int MaxCount = 4096;
 
-    /// <summary>The longest prefix, in bytes. All prefixes together take at most 1 MiB.</summary>
+    /// <summary>The longest prefix, in bytes. Even with the maximum number of quotas, the prefixes total at most 1 MiB.</summary>
     public const int MaxPrefixBytes = 256;
 
     private const int HeaderBytes = 36;

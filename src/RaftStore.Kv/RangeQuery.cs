@@ -24,7 +24,7 @@ public enum RangeSortOrder : byte
 /// <param name="Max">The highest revision; inclusive.</param>
 public readonly record struct RevisionBounds(long Min, long Max)
 {
-    /// <summary>True if a revision is between the minimum and the maximum.</summary>
+    /// <summary>True if the given revision is within these bounds.</summary>
     internal bool Allow(long revision) => revision >= Min && (Max == 0 || revision <= Max);
 }
 
@@ -35,8 +35,8 @@ public readonly record struct RangeQuery(KeyRange Range)
     /// <summary>The revision to read; 0 for the latest.</summary>
     public long Revision { get; init; }
 
-    /// <summary>For a <see cref="KvResult.Deferred"/> read, the ordinal of the last visible change in <see cref="Revision"/>; -1 if no change in that revision
-    /// is visible. Null for other reads.</summary>
+    /// <summary>A <see cref="KvResult.Deferred"/> read sees the changes of <see cref="Revision"/> only up to this ordinal (position within the revision). An
+    /// ordinal of -1 hides all changes of that revision. Null if the read is not deferred.</summary>
     internal int? LastOrdinal { get; init; }
 
     /// <summary>Maximum number of items; 0 for all.</summary>

@@ -18,7 +18,7 @@ public enum RulesVersion
     /// revision are listed in execution order.</summary>
     V3 = 3,
 
-    /// <summary>Sizes, transactions and names have etcd's limits, and a leader change preserves each lease's remaining TTL.</summary>
+    /// <summary>Adopts etcd's limits on sizes, transactions and names. Each lease keeps its remaining TTL across a leader change.</summary>
     V4 = 4,
 
     /// <summary>Adds prefix quotas and member placement (zone and leader priority). The log entry of a forwarded write records which member forwarded

@@ -1,11 +1,11 @@
 namespace RaftStore.Node;
 
-/// <summary>Optimizations that affect the whole process. A node never applies these optimizations by default, because the node may be embedded in another
-/// program. Only a program that owns the process passes an implementation to <see cref="Runtime.NodeRuntime"/>.</summary>
+/// <summary>Optimizations that affect the whole process. A node applies no process-wide optimizations by default, because the node may be embedded in another
+/// program. Only a program that owns its process should pass an implementation of this interface to <see cref="Runtime.NodeRuntime"/>.</summary>
 public interface IProcessTuning
 {
-    /// <summary>Called on the snapshot thread after the node has dropped its state, and before it loads a snapshot. A full garbage collection is quick without
-    /// the state, because few objects are alive. This method may block.</summary>
+    /// <summary>Called on the snapshot thread after the node has dropped its state, and before it loads a snapshot. Once the state is dropped, few objects are
+    /// alive, so a full garbage collection is quick. This method may block.</summary>
     void CollectGarbage();
 
     /// <summary>Called four times a second on the thread pool, one call at a time. This method must not throw.</summary>

@@ -28,20 +28,20 @@ public sealed record NodeOptions
     /// <summary>Maximum number of callers that may wait. Further requests are refused.</summary>
     public int MaxWaiters { get; init; } = 100_000;
 
-    /// <summary>The log size that triggers a snapshot, in bytes. If the last snapshot is larger than this value, that snapshot's size is the threshold
-    /// instead.</summary>
+    /// <summary>The log size that triggers a snapshot, in bytes. If the last snapshot is larger than this value, the log may grow to that snapshot's size
+    /// before the next snapshot is taken.</summary>
     public long SnapshotLogBytes { get; init; } = 256L << 20;
 
     /// <summary>A snapshot is taken once replaying the log would take this much work, as counted by <see cref="KvStore.Steps"/>. Log size alone does not bound
-    /// replay time, because one short entry may change millions of keys. In a large store, the threshold is raised to half the number of key versions. Taking a
-    /// snapshot any earlier would not speed up a restart. During a burst of writes, the threshold is four times as high.</summary>
+    /// replay time, because one short entry may change millions of keys. In a large store, the replay work must also reach half the number of key versions,
+    /// because an earlier snapshot would not speed up a restart. During a burst of writes, four times as much replay work may accumulate.</summary>
     public long SnapshotSteps { get; init; } = 400_000;
 
     /// <summary>The largest quota that fits in this node's memory, in bytes; 0 if this node does not influence the cluster's quota.</summary>
     public long MemoryQuotaBytes { get; init; }
 
-    /// <summary>The store's memory limit in bytes. While the store exceeds this limit, the node applies no entries until it has freed the key versions that
-    /// compaction dropped.</summary>
+    /// <summary>The store's memory limit in bytes. While the store exceeds this limit, the node frees the memory of compacted key versions before it applies
+    /// more entries.</summary>
     public long MaxStoreBytes { get; init; } = long.MaxValue;
 
     /// <summary>The size of a snapshot chunk on the wire, in bytes. The leader allocates a buffer for every chunk. Keep chunks small enough to avoid the large
@@ -52,8 +52,8 @@ public sealed record NodeOptions
     public long SnapshotBytesPerSecond { get; init; } = 64L << 20;
 
     /// <summary>On a full disk, puts are refused once the log has fewer free bytes than this. The reserved log space lets clients still delete keys, compact
-    /// history and change settings. A follower whose disk fills up also uses the reserve for in-flight entries. The default is enough for tens of thousands of
-    /// deletions, or for all entries that a leader can have in flight to one follower.</summary>
+    /// history and change settings. A follower whose disk fills up also uses the reserved space for entries that the leader has already sent. The default is
+    /// enough for tens of thousands of deletions, or for all entries that a leader can have in flight to one follower.</summary>
     public long LogReserveBytes { get; init; } = 16L << 20;
 
     /// <summary>Receives the node's measurements and spans; null to measure nothing.</summary>

@@ -15,8 +15,8 @@ public sealed record NodeStatus
     /// <summary>The known leader, or none. A new leader does not report itself as the leader until it has applied the first entry of its term.</summary>
     public required NodeId Leader { get; init; }
 
-    /// <summary>True while a failover or a leadership transfer is in progress; <see cref="Leader"/> is then none. The value stays true for no longer than the
-    /// minimum election timeout.</summary>
+    /// <summary>True while a failover or a leadership transfer is in progress; <see cref="Leader"/> is then none. A leader change counts as in progress for at
+    /// most the minimum election timeout.</summary>
     public bool IsChangingLeader { get; init; }
 
     /// <summary>True if there is no leader and no leader change is in progress. Use this property to decide whether to fail a request for lack of a
@@ -41,7 +41,7 @@ public sealed record NodeStatus
     /// <summary>The current members, according to the newest entry in the log.</summary>
     public required Configuration Configuration { get; init; }
 
-    /// <summary>The members as of the last applied entry. No later leader can roll this configuration back.</summary>
+    /// <summary>The members as of the last applied entry. An applied configuration is committed, so no later leader can roll it back.</summary>
     public required Configuration AppliedConfiguration { get; init; }
 
     /// <summary>True once an applied entry has permanently removed this node from the cluster.</summary>
@@ -81,10 +81,10 @@ public sealed record NodeStatus
     /// not publish a new status if only this value has changed. While there is a leader, the published value is at most one heartbeat old.</summary>
     public required long UnappliedBytes { get; init; }
 
-    /// <summary>Bytes of the log in memory, applied or not. This value is refreshed together with <see cref="UnappliedBytes"/>.</summary>
+    /// <summary>Bytes of the log in memory, applied or not. This byte count is updated at the same time as <see cref="UnappliedBytes"/>.</summary>
     public long LogMemoryBytes { get; init; }
 
-    /// <summary>Why this node last stepped down. Ignore the value while this node is the leader.</summary>
+    /// <summary>Why this node last stepped down. The step-down reason is meaningless while this node is the leader.</summary>
     public StepDownReason StepDownReason { get; init; }
 
     /// <summary>The last leadership transfer that this node started; null if there was none.</summary>
@@ -124,7 +124,7 @@ public sealed record DamagedSnapshot(EntryId LastIncluded, string Reason);
 /// <param name="Reason">The file, and what is wrong with it.</param>
 public sealed record DamagedLog(long BeforeIndex, string Reason);
 
-/// <summary>A disk without space for a snapshot of the state.</summary>
+/// <summary>Reports that the disk has too little free space for a snapshot.</summary>
 /// <param name="FreeBytes">The free space.</param>
 /// <param name="NeededBytes">The space needed.</param>
 public sealed record DiskShortage(long FreeBytes, long NeededBytes);

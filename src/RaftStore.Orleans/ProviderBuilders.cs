@@ -47,7 +47,8 @@ internal sealed class GrainStorageProviderBuilder : IProviderBuilder<ISiloBuilde
 /// <summary>A provider's section of the configuration.</summary>
 internal static class ProviderConfigSection
 {
-    /// <summary>The setting that selects a keyed client service; all Orleans providers use this name. Aspire fills in the setting.</summary>
+    /// <summary>The name of the setting that holds the client's service key; all Orleans providers use the same name. Aspire sets the service key
+    /// automatically.</summary>
     private const string ServiceKey = "ServiceKey";
 
     /// <exception cref="OrleansConfigurationException">The section has an unknown setting.</exception>

@@ -5,9 +5,9 @@ using Orleans.Storage;
 namespace RaftStore.Orleans;
 
 /// <summary>The grain state of one service, at <c>state/SERVICE/GRAIN-TYPE/GRAIN-KEY/STATE-NAME</c>. Each key holds one serialized grain state.</summary>
-/// <remarks><see cref="InconsistentStateException"/> always means that nothing was written. A write with an unknown outcome throws another exception and
-/// keeps the old ETag. If a write with an unknown outcome was in fact applied, the next write fails its ETag check, and Orleans reactivates the grain from the
-/// store.</remarks>
+/// <remarks><see cref="InconsistentStateException"/> always means that nothing was written. If a write's outcome is unknown, a different exception is thrown,
+/// and the grain keeps its old ETag. If a write with an unknown outcome was in fact applied, the next write fails its ETag check, and Orleans reactivates the
+/// grain from the store.</remarks>
 internal sealed class RaftStoreGrainStorage(
     IRaftStoreClient client, Keyspace keys, ClusterOptions cluster, IGrainStorageSerializer serializer, IActivatorProvider activators)
     : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>

@@ -52,14 +52,16 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable
         await _client.PutAsync(key, entry.IAmAliveTime, RowJson.Default.DateTime, cancellationToken).ForOrleans(key);
     }
 
-    /// <summary>Deletes dead silos last updated (start, heartbeat or vote) before <paramref name="beforeDate"/>. Keeps the table's version.</summary>
+    /// <summary>Deletes the rows of dead silos that were last updated before <paramref name="beforeDate"/>. A silo's start, its heartbeats and votes against it
+    /// all count as updates. Keeps the table's version.</summary>
     public async Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken = default)
     {
         Dictionary<StoreBytes, StoreEntry> table = await ListAsync(cancellationToken).ConfigureAwait(false);
         IEnumerable<StoreBytes> defunct = Parse(table).Members.Select(member => member.Item1)
             .Where(silo => silo.Status == SiloStatus.Dead && LastUpdate(silo) < beforeDate.UtcDateTime).Select(silo => RowKey(silo.SiloAddress));
 
-        // Also delete heartbeats without a row. After a long pause, a silo can write a heartbeat although its row was deleted.
+        // Also delete the heartbeat keys of silos that are no longer in the membership table. A silo that resumes after a long pause can write a heartbeat
+        // after its membership row was deleted.
         IEnumerable<StoreBytes> orphaned = table.Keys.Where(_heartbeats.Contains).Select(key => _heartbeats.Translate(key, _silos))
             .Where(row => !table.ContainsKey(row));
 

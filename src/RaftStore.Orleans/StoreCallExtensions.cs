@@ -12,7 +12,8 @@ internal static class StoreCallExtensions
     /// <param name="key">The key or prefix, for the error message.</param>
     public static ConfiguredTaskAwaitable<T> ForOrleans<T>(this Task<T> call, StoreBytes key) => TranslateAsync(call, key).ConfigureAwait(false);
 
-    /// <summary>Fails startup if the store denies this client access. Ignores transient errors, because the store may recover while Orleans retries.</summary>
+    /// <summary>Fails startup if the store denies this client access. Transient errors do not fail startup, because Orleans retries its calls and the store may
+    /// recover in the meantime.</summary>
     public static async Task CheckAccessAsync(this IRaftStoreClient client, Keyspace keys, CancellationToken cancellationToken)
     {
         try

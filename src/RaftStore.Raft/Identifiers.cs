@@ -62,8 +62,8 @@ public readonly record struct EntryId(long Index, long Term)
 /// <param name="VotedFor">The candidate that got this node's vote in <paramref name="Term"/>, or <see cref="NodeId.None"/>.</param>
 public readonly record struct HardState(long Term, NodeId VotedFor);
 
-/// <summary>Identifies one <see cref="State.PersistRequest"/>. Finished writes are reported by token, not by log index. A log index cannot identify a write,
-/// because the entry at that index may be replaced while the write is in progress.</summary>
+/// <summary>Identifies one <see cref="State.PersistRequest"/>. The caller reports a finished disk write by its token, not by a log index. A log index cannot
+/// identify a write, because the entry at that index may be replaced while the write is in progress.</summary>
 public readonly record struct PersistToken(long Value);
 
 /// <summary>Identifies one request for a read index. The caller chooses the id and never reuses it, not even for a retry.</summary>

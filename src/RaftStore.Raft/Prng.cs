@@ -25,8 +25,8 @@ internal sealed class Prng(ulong seed)
         Invariant.Check(lowest <= highest, $"no number lies between {lowest} and {highest}");
         ulong range = (ulong)((long)highest - lowest) + 1;
 
-        // Scale the random number to the range by multiplying, and keep the high half of the product. Multiplying avoids a division, and the bias (below 2⁻³²)
-        // is far too small to affect an election.
+        // Scale the random number to the range by multiplying, and keep the high half of the product. Scaling by multiplication is slightly biased (by less
+        // than 2⁻³²), but it avoids a division, and the bias is far too small to affect an election.
         ulong scaled = ((Next() >> 32) * range) >> 32;
         return (int)(lowest + (long)scaled);
     }

@@ -9,7 +9,7 @@ public enum ProposeStatus
     /// <summary>This node is not the leader, or is transferring leadership. Nothing was appended.</summary>
     NotLeader,
 
-    /// <summary>Too many bytes are waiting to be applied; nothing was appended.</summary>
+    /// <summary>The proposal was not appended, because too many log bytes are waiting to be applied.</summary>
     Overloaded,
 }
 

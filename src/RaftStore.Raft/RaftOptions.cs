@@ -12,8 +12,8 @@ public sealed class RaftOptions
     /// <summary>Seeds the random election timeouts. Two nodes with the same seed would keep timing out together.</summary>
     public required ulong Seed { get; init; }
 
-    /// <summary>The shortest time without a leader before a follower campaigns, in milliseconds. A leader also steps down after this long without contact with
-    /// a quorum, and a follower rejects pre-votes for this long after each message from its leader.</summary>
+    /// <summary>The shortest time without a leader before a follower campaigns, in milliseconds. A leader steps down if it has had no contact with a quorum for
+    /// this timeout. A follower rejects pre-votes until this timeout has passed since the leader's last message.</summary>
     public int MinElectionTimeoutMs { get; init; } = 1000;
 
     /// <summary>The longest election timeout, in milliseconds.</summary>

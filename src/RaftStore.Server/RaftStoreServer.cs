@@ -17,7 +17,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
 {
     private const int ReadyPollMs = 10;
 
-    /// <summary>How long a stopping node may take to finish pending work. No acknowledged write is lost if the timeout expires.</summary>
+    /// <summary>How long a stopping node may take to finish pending work. Even if the stop timeout expires, no acknowledged write is lost.</summary>
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(10);
 
     private readonly ServerSettings _settings;
@@ -72,10 +72,10 @@ public sealed class RaftStoreServer : IAsyncDisposable
     /// <summary>Binds the ports, loads the data directory and starts the node. Bootstrapping or joining a cluster continues in the background; see
     /// <see cref="WaitUntilReadyAsync"/>.</summary>
     /// <param name="options">The node's directory, addresses and limits.</param>
-    /// <param name="cancellationToken">Abandons the start, which can take minutes with a large store.</param>
+    /// <param name="cancellationToken">Cancels the startup. Starting a node with a large store can take minutes.</param>
     /// <exception cref="SettingsException">An option is invalid, or a port for clients cannot be bound.</exception>
     /// <exception cref="IOException">The port for peers cannot be bound.</exception>
-    /// <exception cref="StorageException">The data directory is in use, damaged or another node's, or its disk has failed.</exception>
+    /// <exception cref="StorageException">The data directory is in use, is damaged, belongs to another node, or is on a failed disk.</exception>
     public static Task<RaftStoreServer> StartAsync(RaftStoreServerOptions options, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -87,7 +87,8 @@ public sealed class RaftStoreServer : IAsyncDisposable
     }
 
     /// <summary>Waits until the node has confirmed a linearizable read: the cluster has a leader, and this node has caught up.</summary>
-    /// <exception cref="InvalidOperationException">The server stopped first. After a fatal error, that error is the inner exception.</exception>
+    /// <exception cref="InvalidOperationException">The server stopped first. If a fatal error stopped the server, the inner exception is that
+    /// error.</exception>
     public async Task WaitUntilReadyAsync(CancellationToken cancellationToken = default)
     {
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Stopping);

@@ -19,8 +19,8 @@ public sealed class RaftStoreServerOptions
     /// members, the URL must specify a port other than 0.</summary>
     public string ListenUrl { get; init; } = "http://127.0.0.1:0";
 
-    /// <summary>The address to listen on for peers, as <c>ADDRESS:PORT</c> (<c>--peer-listen</c>). Defaults to this node's entry in
-    /// <see cref="InitialCluster"/>, or else to a free loopback port.</summary>
+    /// <summary>The address to listen on for peers, as <c>ADDRESS:PORT</c> (<c>--peer-listen</c>). The default is this node's address in
+    /// <see cref="InitialCluster"/>, or a free loopback port if there is no such address.</summary>
     public string? PeerListenAddress { get; init; }
 
     /// <summary>The initial members of a new cluster, including this node (<c>--cluster</c>). Maps each name to a peer address, as <c>HOST:PORT</c>. Leave this
@@ -30,7 +30,8 @@ public sealed class RaftStoreServerOptions
     /// <summary>The node's failure domain, such as an availability zone (<c>--zone</c>): 1 to 63 letters, digits, '.', '_' or '-'. Null for none.</summary>
     public string? Zone { get; init; }
 
-    /// <summary>Leadership moves to a healthy voter with the highest priority (<c>--leader-priority</c>): -1,000,000 to 1,000,000; 0 by default.</summary>
+    /// <summary>This node's priority for leadership (<c>--leader-priority</c>), from -1,000,000 to 1,000,000; 0 by default. Leadership moves to a healthy voter
+    /// with the highest priority.</summary>
     public int LeaderPriority { get; init; }
 
     /// <summary>True to join as a read replica, which never votes (<c>--read-replica</c>). A read replica also needs the <c>join</c> or <c>discover</c> flag in

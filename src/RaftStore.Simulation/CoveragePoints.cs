@@ -3,7 +3,7 @@ namespace RaftStore.Simulation;
 /// <summary>The coverage points: rare situations that the faults should cause.</summary>
 public static class CoveragePoints
 {
-    /// <summary>The number of runs needed to reach all coverage points reliably. Fewer runs may miss some points by chance.</summary>
+    /// <summary>The number of runs needed to reach all coverage points reliably. A smaller batch of runs may miss some coverage points by chance.</summary>
     public const ulong MinSeeds = 1000;
 
     private static readonly string[] OfDisksAndStates =

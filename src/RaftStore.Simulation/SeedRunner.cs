@@ -5,7 +5,7 @@ namespace RaftStore.Simulation;
 public static class SeedRunner
 {
     /// <summary>Runs the seeds in order.</summary>
-    /// <param name="seeds">Whole numbers, or ranges such as <c>1-200</c>.</param>
+    /// <param name="seeds">The seeds to run, each a number or a range such as <c>1-200</c>.</param>
     /// <returns>0 if every rule held; 6 if one was broken; 2 if the seeds are invalid.</returns>
     public static int Run(IReadOnlyList<string> seeds, TextWriter output)
     {

@@ -9,7 +9,8 @@ namespace RaftStore.Storage;
 /// <summary>A node's progress in bootstrapping its cluster.</summary>
 public enum BootstrapPhase
 {
-    /// <summary>This node has saved the cluster id, but other initial members may not have saved it yet. The node must not vote in this phase.</summary>
+    /// <summary>This node has saved the cluster id, but other initial members may not have saved it yet. The node must not vote until the bootstrap is
+    /// complete.</summary>
     Forming,
 
     /// <summary>Every initial member has the cluster id. The node votes.</summary>
@@ -28,8 +29,8 @@ public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, B
     /// <summary>The instance id that this node sent in its join request; 0 for an initial member.</summary>
     public ulong Instance { get; init; }
 
-    /// <summary>The newest rules version that this node supported at bootstrap. The value is 0 if the node joined later or was restored, or if its identity
-    /// file was written before this field existed.</summary>
+    /// <summary>The newest rules version that this node supported at bootstrap. The version is 0 for a node that joined later, a restored node, or an identity
+    /// file from a build that lacked this field.</summary>
     public int BootstrapRulesVersion { get; init; }
 
     /// <summary>True if the node joined as a read replica. The role is fixed for the lifetime of this identity.</summary>
@@ -49,10 +50,10 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The length of the instance id file: sixteen digits and a line feed.</summary>
     private const int InstanceBytes = 17;
 
-    /// <summary>A freshly formatted ext4 volume contains this directory. A volume with only <c>lost+found</c> counts as empty.</summary>
+    /// <summary>The directory that every freshly formatted ext4 volume contains. A volume with only <c>lost+found</c> counts as empty.</summary>
     private const string LostAndFound = "lost+found";
 
-    /// <summary>Errors that mean a wrong path, not a broken disk.</summary>
+    /// <summary>The error numbers that indicate an unusable path rather than a broken disk.</summary>
     private static readonly int[] BadPathErrnos =
         [Errno.NotPermitted, Errno.NoEntry, Errno.AccessDenied, Errno.AlreadyExists, Errno.NotDirectory, Errno.ReadOnly];
 
@@ -98,7 +99,7 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The node's identity; null while the directory is empty.</summary>
     public NodeIdentity? Identity { get; private set; }
 
-    /// <summary>The path for building a complete replacement of this data directory. Files under this path are ignored until
+    /// <summary>The temporary directory in which the caller builds the new contents of this data directory. Files under this path are ignored until
     /// <see cref="CommitReplacement"/>.</summary>
     public string ReplacementPath => DurableFiles.Combine(Path, DirectoryReplacement.TemporaryName);
 

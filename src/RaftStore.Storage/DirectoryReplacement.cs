@@ -58,7 +58,7 @@ internal static class DirectoryReplacement
         }
     }
 
-    /// <summary>The archive directory for the old data. The archive's name contains the new cluster's id (<paramref name="replacement"/>).</summary>
+    /// <summary>The archive directory for the old data. The archive's name contains <paramref name="replacement"/>, which is the new cluster's id.</summary>
     internal static string ArchivePath(string path, ClusterId replacement) => DurableFiles.Combine(path, ArchivePrefix + replacement);
 
     // The quarantine marker describes the old state, so it is archived first. The marker may already be gone if this replacement is being resumed.

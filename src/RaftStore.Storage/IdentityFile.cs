@@ -52,7 +52,7 @@ internal static class IdentityFile
             json.WriteEndObject();
         }
 
-        // The closing "\n}" is removed, and added again after the checksum.
+        // Cut off the closing "\n}" of the JSON object, so that the checksum can be appended as the last property.
         ReadOnlySpan<byte> covered = text.WrittenSpan[..^2];
         return [.. covered, .. ChecksumOf(covered)];
     }
@@ -85,7 +85,7 @@ internal static class IdentityFile
         throw new DataDirectoryException(path, -1, "the file is damaged: restore it, or start with an empty directory and a new name");
     }
 
-    /// <summary>The end of the file, starting at the comma before the checksum.</summary>
+    /// <summary>Builds the end of the file: a comma, the checksum property and the closing brace.</summary>
     private static byte[] ChecksumOf(ReadOnlySpan<byte> covered)
         => Encoding.ASCII.GetBytes(ChecksumStart + Crc32C.Compute(covered).ToString("x8", CultureInfo.InvariantCulture) + ChecksumEnd);
 

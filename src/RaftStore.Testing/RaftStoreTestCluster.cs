@@ -11,7 +11,7 @@ namespace RaftStore.Testing;
 [SuppressMessage("Usage", "CA2213", Justification = "Calls may race with disposal, and neither object holds a handle.")]
 public sealed class RaftStoreTestCluster : IAsyncDisposable
 {
-    /// <summary>The timeout for every wait, such as for a leader. Even on a busy machine, a successful wait takes only seconds.</summary>
+    /// <summary>The timeout for every wait, such as for a leader. A working cluster needs only seconds, even on a busy machine.</summary>
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(1);
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
@@ -83,7 +83,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
     }
 
     /// <summary>Creates a client for all nodes. Disposing of the cluster also disposes of the client.</summary>
-    /// <param name="configure">Changes the client's options; for example <see cref="RaftStoreTestLink.Attach"/>.</param>
+    /// <param name="configure">A callback that changes the client's options, such as <see cref="RaftStoreTestLink.Attach"/>.</param>
     public RaftStoreClient CreateClient(Action<RaftStoreClientOptions>? configure = null)
     {
         RaftStoreClientOptions options = new() { Endpoints = [.. Nodes.Select(node => node.Endpoint)] };

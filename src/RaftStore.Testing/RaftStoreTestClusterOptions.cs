@@ -9,11 +9,13 @@ public sealed class RaftStoreTestClusterOptions
     /// <summary>How many nodes the cluster has: 1, 3 or 5. The default is 3.</summary>
     public int NodeCount { get; set; } = 3;
 
-    /// <summary>The zones, which the nodes get in turn: with five nodes, <c>{ "a", "b", "c" }</c> puts n1 and n4 into zone a. Empty by default.</summary>
+    /// <summary>The zones, which are assigned to the nodes round-robin. With five nodes, <c>{ "a", "b", "c" }</c> puts n1 and n4 into zone a. Empty by
+    /// default.</summary>
     public IList<string> Zones { get; } = [];
 
-    /// <summary>The flags of <c>raftstore</c> for every node, by their names without the dashes: <c>["request-timeout"] = "2s"</c>. By default, an election
-    /// starts after 0.5 to 1 s without a leader, and each node may use 256 MiB. Names and addresses are assigned by the cluster.</summary>
+    /// <summary>The <c>raftstore</c> flags that every node gets. Each key is a flag's name without the leading dashes, as in <c>["request-timeout"] = "2s"</c>.
+    /// By default, an election starts after 0.5 to 1 s without a leader, and each node may use 256 MiB. Names and addresses are assigned by the
+    /// cluster.</summary>
     public IDictionary<string, string> Flags { get; } = new Dictionary<string, string> { ["election-timeout-min"] = "500ms", ["max-memory"] = "256MiB" };
 
     /// <summary>Receives the logs of all nodes; by default nothing is logged. The loggers must not block.</summary>

@@ -13,7 +13,7 @@ public sealed class RaftStoreTestLink
 
     internal RaftStoreTestLink(CancellationToken clusterDisposed) => _clusterDisposed = clusterDisposed;
 
-    /// <summary>Makes a client connect through this link. Pass this method to <see cref="RaftStoreTestCluster.CreateClient"/> or to
+    /// <summary>Makes a client connect through this link. Pass this method as the options callback to <see cref="RaftStoreTestCluster.CreateClient"/> or to
     /// <c>AddRaftStoreClient</c>.</summary>
     public void Attach(RaftStoreClientOptions options)
     {
@@ -30,6 +30,6 @@ public sealed class RaftStoreTestLink
     /// <summary>Stops all traffic, like a network that drops packets: open connections stay silent, and new ones time out.</summary>
     public void Cut() => _trafficGate.Close();
 
-    /// <summary>Ends the cut. As with TCP, bytes that were sent during the cut now arrive.</summary>
+    /// <summary>Restores a link that was cut. As with TCP, the bytes that were sent while the link was cut are then delivered.</summary>
     public void Restore() => _trafficGate.Open();
 }

@@ -160,6 +160,6 @@ public sealed class RaftStoreTestNode
         bool Leads() => IsRunning && !IsFrozen && replica.Status is var status && status.Leader == status.Id;
     }
 
-    /// <summary>One run of the node, from a start to its end. Clients reach the server only through the relay.</summary>
+    /// <summary>The node's running server; each restart creates a new one. Clients reach the server only through the relay.</summary>
     private sealed record RunningServer(RaftStoreServer Server, NodeHost Host, TcpRelay Relay);
 }

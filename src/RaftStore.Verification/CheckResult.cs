@@ -42,6 +42,6 @@ public sealed record CheckResult(
 /// <param name="IsShortest">True if every listed operation is needed for the proof. False if shrinking timed out.</param>
 public sealed record Violation(string Key, string Title, IReadOnlyList<Operation> Piece, IReadOnlyList<string> Sentences, bool IsShortest)
 {
-    /// <summary>The whole text, one sentence per line.</summary>
+    /// <summary>The description of the violation, one sentence per line.</summary>
     public string Text => string.Join('\n', Sentences);
 }

@@ -165,7 +165,7 @@ internal sealed class HistoryCheck
     }
 
     /// <summary>Reports the smallest set of operations that proves the violation.</summary>
-    /// <param name="disagreement">A contradiction found without a search, if any. The text is used as the title of the report.</param>
+    /// <param name="disagreement">A contradiction found without a search, if any. The contradiction becomes the title of the reported violation.</param>
     private void ReportMinimal(KeyObservations facts, string? disagreement)
     {
         if (IsFull)

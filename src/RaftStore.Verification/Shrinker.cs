@@ -7,9 +7,10 @@ namespace RaftStore.Verification;
 
 /// <summary>Shrinks a failing history of one key as far as possible, so that people can see what is wrong.</summary>
 /// <remarks> A removed operation is treated as having an unknown outcome. A read that was removed from the history is ignored. A write that was removed may
-/// have taken effect at any time after it was sent, or never. Any order that explained the whole history would also explain the remaining operations. If the
-/// shrunken history (called a piece) is not linearizable, neither is the whole history. Shrinking has three steps. The first two steps shorten the history at
-/// its end and at its start, as long as it still fails the check. The third step tries to remove ever smaller groups of operations, down to single operations.
+/// have taken effect at any time after it was sent, or never. Removing operations never makes a linearizable history non-linearizable. If the shrunken history
+/// (called a piece) is not linearizable, neither is the whole history. Shrinking has three steps. The first two shrinking steps cut operations from the end and
+/// from the start of the history, as long as the history still fails the check. The third shrinking step tries to remove ever smaller groups of operations,
+/// down to single operations.
 /// </remarks>
 internal sealed class Shrinker(string key, CheckOptions options)
 {
@@ -29,7 +30,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return Describe(kept, byEnd, isShortest);
     }
 
-    /// <summary>Runs one shrinking step, unless shrinking is off. The step must return a history that still fails.</summary>
+    /// <summary>Runs one shrinking step, unless shrinking is off. The history that a step returns must still be non-linearizable.</summary>
     private KeyEvent[] Keep(KeyEvent[] events, Func<KeyEvent[], KeyEvent[]> step) => options.ShrinkTimeout > TimeSpan.Zero ? step(events) : events;
 
     private KeyEvent[] EarliestEnd(KeyEvent[] byEnd)
@@ -63,8 +64,8 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return byEnd[low..];
     }
 
-    /// <summary>Drops the operations' lower bounds on revisions, if the history still fails the check without them. An operation's lower bound (floor) is the
-    /// highest revision seen before the operation was sent.</summary>
+    /// <summary>Clears each operation's minimum revision, if the history still fails the check afterwards. An operation's minimum revision (floor) is the
+    /// highest revision that any client saw before the operation was sent.</summary>
     private KeyEvent[] WithoutFloors(KeyEvent[] kept, KeyEvent[] all)
     {
         KeyEvent[] blank = [.. kept.Select(entry => entry with { Floor = RevisionLowerBound.None })];

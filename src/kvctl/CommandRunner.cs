@@ -22,7 +22,7 @@ namespace RaftStore.Kvctl;
 /// <summary>Lists the commands, parses a command line and runs it.</summary>
 internal static class CommandRunner
 {
-    /// <summary>How long an interrupted command may take to clean up: <c>check</c> restarts the nodes that it killed.</summary>
+    /// <summary>How long an interrupted command may take to clean up. For example, <c>kvctl check</c> needs time to restart the nodes that it killed.</summary>
     private static readonly TimeSpan TerminationTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>Builds the command tree. <c>kvctl --help</c> lists the commands in this order.</summary>

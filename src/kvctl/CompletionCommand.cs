@@ -4,8 +4,8 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl;
 
-/// <summary><c>completion SHELL</c>: prints a shell completion script. To get suggestions, the script runs <c>kvctl</c> with two arguments:
-/// <see cref="Directive"/> and the text typed so far.</summary>
+/// <summary><c>completion SHELL</c>: prints a shell completion script. To get suggestions, the script runs <c>kvctl</c> with the <see cref="Directive"/>
+/// constant as the first argument, and the text typed so far as the second.</summary>
 internal static class CompletionCommand
 {
     /// <summary>The first argument of a completion request.</summary>

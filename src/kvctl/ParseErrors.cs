@@ -5,8 +5,8 @@ namespace RaftStore.Kvctl;
 /// <summary>Describes a parse error in one line, and suggests a correction.</summary>
 internal static class ParseErrors
 {
-    /// <summary>Maps commands and options of other tools to kvctl's names. An entry with two words applies only to one parent command: "user passwd" matches
-    /// "passwd" only after "user".</summary>
+    /// <summary>Maps commands and options of other tools to kvctl's names. In a two-word key such as "user passwd", the first word is the parent command, and
+    /// the synonym applies only under that command.</summary>
     private static readonly Dictionary<string, string> Synonyms = new(StringComparer.Ordinal)
     {
         ["endpoint"] = "status",
@@ -41,7 +41,7 @@ internal static class ParseErrors
         ["role revoke-permission"] = "set",
     };
 
-    /// <summary>Hints for users who pass <c>get</c> a range option from another tool, such as <c>--prefix</c>. In kvctl, <c>get</c> reads only one
+    /// <summary>Hints for users who pass <c>get</c> a range option from another tool, such as <c>--prefix</c>. The <c>kvctl get</c> command reads only one
     /// key.</summary>
     private static readonly Dictionary<string, string> RangeHints = new(StringComparer.Ordinal)
     {
@@ -62,7 +62,7 @@ internal static class ParseErrors
                     ?? (command.Name == "put" ? "; if it is a value, put a lone -- before it" : null));
         }
 
-        // With --help, the parser reports no errors, but still lists the words that are not commands.
+        // With --help, the parser reports no errors, but still lists unknown commands as unmatched tokens.
         if (parsed.Errors.Count == 0 && (parsed.UnmatchedTokens.Count == 0 || command.Subcommands.Count == 0))
         {
             return null;
@@ -86,7 +86,8 @@ internal static class ParseErrors
     public static bool IsBeforeCommand(ParseResult parsed) => parsed.UnmatchedTokens is [var word, ..]
         && parsed.Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken).Any(token => token.Value == word);
 
-    /// <summary>Finds a short option that belongs to another store's CLI. The parser may have taken an unknown option for a key argument.</summary>
+    /// <summary>Finds a short option that kvctl lacks but another store's command-line tool has. The parser may have mistaken the unknown option for a
+    /// key.</summary>
     private static string? ForeignOption(ParseResult parsed) =>
         parsed.Tokens.FirstOrDefault(token => token.Value is ['-', not '-', ..] && Synonyms.ContainsKey(token.Value))?.Value;
 

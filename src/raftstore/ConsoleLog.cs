@@ -48,11 +48,11 @@ internal static partial class ConsoleLog
         // the stack trace for debugging.
         logging.AddFilter("Microsoft.Extensions.Hosting", LogLevel.None);
 
-        // The errors that Kestrel logs affect only individual connections. Without this filter, every dropped client would log a page of text.
+        // The errors that Kestrel logs affect only individual connections. Filter out Kestrel's errors, or every dropped connection would log a page of text.
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel", LogLevel.Critical);
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.Http2", LogLevel.None);
 
-        // Without this filter, the gRPC library would log each refused call.
+        // Keep the gRPC library from logging each refused call.
         logging.AddFilter("Grpc", LogLevel.Critical);
 
         // If any logging is enabled for the hosting diagnostics, ASP.NET Core creates an Activity and a scope for every request. The API logs failed requests

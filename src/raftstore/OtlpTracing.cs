@@ -29,7 +29,7 @@ internal static class OtlpTracing
         }
         catch (SettingsException invalid) when (settings.OtlpEndpoint is null)
         {
-            // A platform may set these variables for all programs, so an invalid value must not stop the node.
+            // A platform may set the OTEL_ environment variables for all programs, so an invalid value must not stop the node.
             ConsoleLog.TracingIgnored(log, invalid.Message);
             return null;
         }
@@ -99,11 +99,11 @@ internal static class OtlpTracing
             .Build();
     }
 
-    /// <summary>Where to send spans.</summary>
-    /// <param name="Protocol"><c>grpc</c> or <c>http/protobuf</c>.</param>
+    /// <summary>The OpenTelemetry collector that receives the spans.</summary>
+    /// <param name="Protocol">The export protocol: <c>grpc</c> or <c>http/protobuf</c>.</param>
     internal sealed record CollectorEndpoint(Uri Url, string Protocol)
     {
-        /// <summary>The part of the URL that cannot hold a secret.</summary>
+        /// <summary>The URL's scheme, host and port, without the parts that may hold a secret.</summary>
         public string Origin => $"{Url.Scheme}://{Url.Authority}";
     }
 

@@ -14,7 +14,8 @@ internal sealed partial class ProcessTuning : IProcessTuning
     /// <summary>The machine counts as busy if it has fewer idle cores than this.</summary>
     private const double Busy = 0.5;
 
-    /// <summary>The machine stops counting as busy at this many idle cores. The gap between the two thresholds prevents flapping.</summary>
+    /// <summary>A busy machine counts as no longer busy once it has this many idle cores. Using different thresholds for entering and leaving the busy state
+    /// prevents flapping.</summary>
     private const double Relaxed = 0.8;
 
     /// <summary>The average number of pending requests at or above which batching saves CPU time.</summary>

@@ -61,7 +61,8 @@ internal static partial class Program
         }
     }
 
-    /// <summary>Runs the server until SIGTERM or SIGINT stops it. A second signal ends the process at once. SIGHUP reloads the certificates.</summary>
+    /// <summary>Runs the server until SIGTERM or SIGINT stops it. A second SIGTERM or SIGINT ends the process at once. SIGHUP reloads the
+    /// certificates.</summary>
     private static async Task RunAsync(ServerSettings settings, ILoggerFactory loggers)
     {
         ILogger log = loggers.CreateLogger("RaftStore.Host");

@@ -67,8 +67,7 @@ internal static class ClientConfigurationReader
 
     private static void Read<T>(IConfiguration configuration, string name, Dictionary<string, Action<T, string>> setters, T target)
     {
-        // Skip subsections, which configure individual clients. Keep arrays, such as a list of endpoints, so that they are reported as invalid instead of being
-        // ignored.
+        // Skip subsections, which configure individual clients. Do not skip arrays: an array of endpoints, for example, is invalid and must cause an error.
         IEnumerable<IConfigurationSection> shared = configuration.GetSection(Path).GetChildren()
             .Where(child => child.Value is not null || child.GetSection("0").Exists());
         foreach (IConfigurationSection entry in shared.Concat(configuration.GetSection($"{Path}:{name}").GetChildren()))

@@ -8,8 +8,8 @@ using OpenTelemetry.Trace;
 
 namespace RaftStore.Client.Hosting;
 
-/// <summary>The registration of one client in a service collection. The client's options are named after its service key. The registration also validates the
-/// client's options at startup.</summary>
+/// <summary>The registration of one client in a service collection. Each client uses named options, with its service key as the name. The registration also
+/// validates the client's options at startup.</summary>
 /// <param name="Key">The service key; null for the default client.</param>
 /// <param name="ConnectionName">The name in the configuration; null if the options come from code.</param>
 internal sealed record ClientRegistration(string? Key, string? ConnectionName) : IValidateOptions<RaftStoreClientOptions>
@@ -18,7 +18,7 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
 
     public void AddTo(IServiceCollection services, RaftStoreClientSettings settings, Action<RaftStoreClientOptions> configure)
     {
-        // Reject a duplicate key. If two clients had the same service key, their options would be merged, and one cluster would get the other's password.
+        // Reject a duplicate key. If two clients had the same service key, their options would be merged, and a password could be sent to the wrong cluster.
         if (services.Any(service => !service.IsKeyedService && service.ImplementationInstance is ClientRegistration other && other.Key == Key))
         {
             throw new InvalidOperationException(
@@ -48,7 +48,7 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
                 tags: null));
         }
 
-        // These registrations take effect only if the application adds the OpenTelemetry SDK.
+        // Tracing and metrics take effect only if the application adds the OpenTelemetry SDK.
         if (!settings.DisableTracing)
         {
             services.ConfigureOpenTelemetryTracerProvider(tracing => tracing.AddSource(RaftStoreTelemetry.Name));

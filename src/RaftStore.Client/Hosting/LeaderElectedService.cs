@@ -12,7 +12,7 @@ internal sealed class LeaderElectedService(
     /// <summary>The interval between log messages about a service that fails to stop.</summary>
     private static readonly TimeSpan OverdueInterval = TimeSpan.FromSeconds(5);
 
-    // The container disposes of services in reverse order of creation, so the client outlives this service.
+    // The client outlives this service, because it is created first and the DI container disposes of services in reverse order.
     private readonly IRaftStoreClient _client = services.GetRaftStoreClient(options.ClientKey);
     private readonly ILogger _log = services.GetRequiredService<ILogger<LeaderElectedService>>();
     private readonly TimeProvider _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
@@ -69,8 +69,8 @@ internal sealed class LeaderElectedService(
         LeaderLog.Elected(_log, name, leadership.Fence.Token);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost, shutdown);
 
-        // A BackgroundService links its stopping token to the token of StartAsync. Through that link, the loss of leadership cancels the service's stopping
-        // token at once.
+        // A BackgroundService cancels its stopping token when the token passed to StartAsync is cancelled. StartAsync gets the token below, so that losing
+        // leadership stops the service at once.
         using CancellationTokenSource abort = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost);
         using ITimer overdue = _time.CreateTimer(_ => LeaderLog.StopOverdue(_log, name), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration arming = ended.Token.Register(() => overdue.Change(OverdueInterval, OverdueInterval));
@@ -156,8 +156,8 @@ internal sealed class LeaderElectedService(
         await Task.Delay(Timeout.Infinite, ended).ConfigureAwait(false);
     }
 
-    /// <summary>Stops renewing the lease without revoking it, so the process has one TTL to exit. If the lease were not abandoned, disposing of the client
-    /// would give up leadership while the service is still running.</summary>
+    /// <summary>Abandons the lease: stops renewing it, but does not revoke it. The process then has one TTL to exit before another instance is elected.
+    /// Revoking the lease, as disposing of the client normally does, would give up leadership while the service is still running.</summary>
     private void GiveUp()
     {
         if (Interlocked.Exchange(ref _active, null) is { } leadership)

@@ -1,12 +1,12 @@
 namespace RaftStore.Client.Hosting;
 
-/// <summary>What <c>AddRaftStoreClient</c> registers besides the client.</summary>
+/// <summary>Settings for the health check, traces and metrics that <c>AddRaftStoreClient</c> registers.</summary>
 public sealed class RaftStoreClientSettings
 {
     /// <summary>Leaves out the health check, which is named <c>raftstore</c>, or <c>raftstore_NAME</c> for a keyed client.</summary>
     public bool DisableHealthChecks { get; set; }
 
-    /// <summary>How long the health check waits for the cluster. The default of 5 seconds outlasts an election.</summary>
+    /// <summary>How long the health check waits for the cluster. The default is 5 seconds, which is longer than a leader election takes.</summary>
     public TimeSpan HealthCheckTimeout { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Whether to leave the client's traces out of OpenTelemetry. All clients share one activity source, so tracing is off only if every client sets

@@ -61,7 +61,7 @@ public static class RaftStoreHostingExtensions
         ClientConfigurationReader.Read(builder.Configuration, connectionName, settings);
         configureSettings?.Invoke(settings);
 
-        // The options are read when the host starts, so sources that are added later count too.
+        // The options are read when the host starts, so configuration sources that are added after this call also apply.
         new ClientRegistration(key, connectionName).AddTo(builder.Services, settings, options =>
         {
             ClientConfigurationReader.Read(builder.Configuration, connectionName, options);

@@ -57,15 +57,15 @@ public static class RaftStoreServiceCollectionExtensions
     /// <remarks>
     /// <para>Each time this instance is elected, it creates the service in a new dependency injection scope. Inject the <see cref="LeaderTerm"/> into the
     /// service, and send the term's fence with every write.</para>
-    /// <para>If leadership is lost, this instance tells the service to stop, and then campaigns again. The service is told to stop 5% of the TTL before another
-    /// instance can win the election. At shutdown, the service is stopped and disposed of before this instance resigns.</para>
+    /// <para>If leadership is lost, this instance tells the service to stop, and then campaigns again. The service is told to stop when 5% of the lease's TTL
+    /// remains, before another instance can win the election. At shutdown, the service is stopped and disposed of before this instance resigns.</para>
     /// <para>If the service throws, this instance stops it, resigns, and campaigns again after a delay; the host keeps running. If the service finishes without
     /// an error, this instance remains the leader. If the service ignores a request to stop, this instance logs errors, and neither resigns nor
     /// campaigns.</para>
     /// </remarks>
     /// <typeparam name="TService">The service. Do not also register the service with <c>AddHostedService</c>.</typeparam>
     /// <param name="services">The services.</param>
-    /// <param name="name">The election's name. The account needs permission to write the key with this name.</param>
+    /// <param name="name">The election's name. The client's account needs write permission for the key that has the election's name.</param>
     /// <param name="configure">Configures the election's TTL, the retry delay, or which client to use.</param>
     /// <exception cref="ArgumentException">The name or an option is invalid, or the name is already used in this application.</exception>
     public static IServiceCollection AddLeaderElectedHostedService<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService>(

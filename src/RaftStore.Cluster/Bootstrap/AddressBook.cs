@@ -9,7 +9,7 @@ internal sealed class AddressBook
     private ImmutableSortedDictionary<string, ImmutableArray<string>> _addresses = ImmutableSortedDictionary.Create<string,
         ImmutableArray<string>>(StringComparer.Ordinal);
 
-    /// <summary>The addresses of a node, starting with the address that it advertises; empty if the node was not found.</summary>
+    /// <summary>Returns a node's addresses, with its advertised address first; empty if discovery has not found the node.</summary>
     public ImmutableArray<string> Find(string name) => Volatile.Read(ref _addresses).GetValueOrDefault(name, []);
 
     /// <summary>Records the results of a discovery round. A node that was not found keeps its old addresses.</summary>

@@ -9,8 +9,8 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>Sends and receives the messages of <see cref="BootstrapProtocol"/> over the peer port, and writes this node's identity to disk. Each initial member
-/// exchanges statuses with all other initial members, periodically and after every change. Once its cluster is formed, a node opens no connections but still
-/// responds, so that a restarted peer can learn that the bootstrap is complete. If a peer has lost its disk, the response tells the peer not to
+/// exchanges statuses with all other initial members, periodically and after every change. Once the cluster is formed, this class stops opening connections.
+/// Incoming bootstrap requests are still answered, so that a restarted peer learns that the bootstrap is complete. A peer that has lost its disk is told not to
 /// rejoin.</summary>
 internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 {
@@ -46,7 +46,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 
     /// <summary>Creates the client. The client serves incoming requests immediately, but opens no connections until <see cref="Start"/>.</summary>
     /// <param name="self">This node; it may have no id yet.</param>
-    /// <param name="initialMembers">The initial members. If the cluster is already formed, pass the cluster's members.</param>
+    /// <param name="initialMembers">The initial members. For a cluster that is already formed, pass its members instead.</param>
     /// <param name="identity">The identity on disk.</param>
     /// <param name="writeIdentity">Makes an identity durable.</param>
     /// <param name="addressesOf">Addresses to try for an initial member, the most likely first; at least one. Called before every attempt.</param>
@@ -114,7 +114,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     }
 
     /// <summary>Responds to an initial member until its requests stop. This method blocks, so it runs on the connection's own thread.</summary>
-    /// <exception cref="HandshakeException">The message is not a status, or its sender differs from the node in the handshake.</exception>
+    /// <exception cref="HandshakeException">The message is not a bootstrap status, or it names a different sender than the handshake did.</exception>
     /// <exception cref="SocketException">The connection broke.</exception>
     public void Serve(PeerSocket socket, string sender)
     {
@@ -161,7 +161,8 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>A random id whose first hexadecimal digit is not 0. With a leading zero, etcdctl would print the cluster id differently from kvctl.</summary>
+    /// <summary>A random id whose first hexadecimal digit is not 0. If the cluster id began with a zero, etcdctl and kvctl would print it
+    /// differently.</summary>
     private static ulong NextRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | (1UL << 60);
 
     private BootstrapStatus Respond(BootstrapStatus status)
@@ -305,7 +306,8 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     }
 
     /// <summary>Sends this node's status, receives the peer's status, and waits until it is time for the next exchange.</summary>
-    /// <returns>True if this was the last exchange. The final status message tells the peer that this node has formed its cluster or is stopping.</returns>
+    /// <returns>True if no further status exchange with this peer is needed. The final status message tells the peer that this node has formed its cluster or
+    /// is stopping.</returns>
     private bool ExchangeOnce(PeerSocket socket, Member other)
     {
         byte[] frame;

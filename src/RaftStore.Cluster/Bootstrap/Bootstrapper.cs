@@ -9,11 +9,11 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>Gets this node into a cluster: bootstraps a new cluster from a list of nodes, joins a running cluster, or uses DNS to choose between the two.
-/// Afterwards the bootstrapper still responds to initial members, and finds the new addresses of members that have moved.</summary>
+/// Once this node is in a cluster, the bootstrapper still responds to initial members, and finds members whose addresses have changed.</summary>
 internal sealed class Bootstrapper : IDisposable
 {
-    /// <summary>The probe interval and timeout, in milliseconds. If this node is an initial member with an empty disk, it probes the other members to learn
-    /// whether they have added it to a running cluster.</summary>
+    /// <summary>The probe interval and timeout, in milliseconds. An initial member with an empty disk probes the other members, in case they have already
+    /// formed a cluster and added it.</summary>
     private const int ProbeIntervalMs = 1000;
 
     private readonly ServerSettings _settings;
@@ -26,7 +26,7 @@ internal sealed class Bootstrapper : IDisposable
     private readonly Action<Exception> _fail;
     private readonly BootstrapState _state;
 
-    /// <summary>Held during each step and during shutdown, so that nothing starts after the shutdown.</summary>
+    /// <summary>The lock that serializes the bootstrap steps and the shutdown, so that no step starts after the shutdown.</summary>
     private readonly Lock _gate = new();
     private readonly DiscoveryClient? _discovery;
     private BootstrapClient? _bootstrap;
@@ -90,8 +90,7 @@ internal sealed class Bootstrapper : IDisposable
 
     private bool IsFormed => _identity is { State: BootstrapPhase.Formed };
 
-    /// <summary>Starts looking for a cluster if this node has none. The peer port must be listening, because the cluster checks whether this node
-    /// responds.</summary>
+    /// <summary>Starts looking for a cluster if this node has none. Open the peer port first, because a cluster probes a node before adding it.</summary>
     /// <exception cref="DataDirectoryException">The data directory contradicts the settings.</exception>
     public void Begin()
     {
@@ -124,7 +123,8 @@ internal sealed class Bootstrapper : IDisposable
         _discovery?.Settle();
     }
 
-    /// <summary>The addresses that DNS lists for the named node. Also starts a new discovery round, because the known address is unreachable.</summary>
+    /// <summary>The addresses that DNS lists for the named node. Called when the node's known address is unreachable, so this method also requests a new
+    /// discovery round.</summary>
     public IReadOnlyList<string> FindMoved(string name)
     {
         if (_discovery is null)
@@ -156,7 +156,7 @@ internal sealed class Bootstrapper : IDisposable
     };
 
     /// <summary>Waits until an operator adds this node to the cluster that the other initial members have formed, for example after a restore. Then joins that
-    /// cluster. Runs only while the data directory is empty.</summary>
+    /// cluster. The wait ends as soon as the data directory has an identity.</summary>
     private async Task WaitToBeAddedAsync()
     {
         while (!Volatile.Read(ref _isStopped) && _directory.Identity is null && !await JoinIfExpectedAsync())

@@ -5,16 +5,16 @@ using RaftStore.Cluster.Transport;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Repeatedly probes every address of a DNS name, on its own thread. At first, the client looks for initial members or a cluster to join. Once this
-/// node has a cluster, the client looks for members that have moved.</summary>
+/// <summary>Repeatedly probes every address of a DNS name, on its own thread. While this node has no cluster, discovery looks for initial members or a cluster
+/// to join. Once this node has a cluster, discovery looks for members whose addresses have changed.</summary>
 internal sealed class DiscoveryClient : IDisposable
 {
     /// <summary>Time between two rounds, in milliseconds. Random jitter shortens the pause by up to half, so that nodes do not probe at the same
     /// time.</summary>
     private const int PauseMs = 1000;
 
-    /// <summary>The interval between discovery rounds once this node belongs to a cluster, in milliseconds. The interval is long, because a member may be down
-    /// for days.</summary>
+    /// <summary>The interval between discovery rounds once this node belongs to a cluster, in milliseconds. Rounds are infrequent, because the search for a
+    /// dead member may go on for days.</summary>
     private const int SettledPauseMs = 5000;
 
     /// <summary>Timeout for a response, in milliseconds. All nodes are probed in parallel.</summary>
@@ -60,15 +60,15 @@ internal sealed class DiscoveryClient : IDisposable
     public string Detail => _detail;
 
     /// <summary>Starts probing.</summary>
-    /// <param name="conclude">Receives the result of each discovery round until <see cref="Settle"/> is called. The callback runs on the discovery thread. Null
-    /// if this node already has a cluster.</param>
+    /// <param name="conclude">Receives the result of each discovery round until this node has a cluster (see <see cref="Settle"/>). The callback runs on the
+    /// discovery thread. Pass null if this node already belongs to a cluster.</param>
     public void Start(Action<DiscoveryStep>? conclude)
     {
         _conclude = conclude;
         _thread.Start();
     }
 
-    /// <summary>Ends the search, because this node has a cluster. Afterwards, a discovery round runs only when <see cref="Want"/> is called.</summary>
+    /// <summary>Ends the search, because this node has a cluster. Later discovery rounds run only on request (see <see cref="Want"/>).</summary>
     public void Settle()
     {
         lock (_gate)

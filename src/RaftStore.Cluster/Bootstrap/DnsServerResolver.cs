@@ -10,7 +10,7 @@ internal sealed class DnsServerResolver(IPEndPoint server) : IHostResolver
 {
     private readonly LookupClient _client = new(new LookupClientOptions(server)
     {
-        // Disable the cache, so that the next round finds an initial member that has just started.
+        // Disable DNS caching, so that discovery finds a newly started member without delay.
         UseCache = false,
 
         // A datagram may be lost, so each query is sent twice.

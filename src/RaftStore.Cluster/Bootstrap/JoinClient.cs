@@ -31,7 +31,7 @@ internal sealed class JoinClient : IDisposable
     private volatile string _detail = "asking the cluster to add this node";
 
     /// <summary>Creates the client. It sends nothing yet.</summary>
-    /// <param name="instance">The instance id of this node's data directory. The id must already be on disk.</param>
+    /// <param name="instance">The instance id of this node's data directory. The caller must already have written the instance id to disk.</param>
     /// <param name="urls">Returns the members' client addresses; called for every attempt.</param>
     /// <param name="credentials">This node's certificate and trusted CAs, for members that use TLS.</param>
     public JoinClient(ServerSettings settings, ulong instance, Func<IReadOnlyList<string>> urls, TlsCredentials? credentials, ILogger log)
@@ -103,16 +103,16 @@ internal sealed class JoinClient : IDisposable
                 return Read(text);
             }
 
-            // Do not copy the text of a "not ready" error into this node's status. The error may say that the other node is waiting for this node, which would
-            // confuse an operator.
+            // The other node's "not ready" error may say that it is waiting for this node. That text would be confusing in this node's own status, so replace
+            // it.
             ProblemResponse? problem = ReadProblem(text);
             string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
                 : problem?.Detail ?? $"it responded with status {(int)response.StatusCode}";
 
             if (response.StatusCode == HttpStatusCode.BadRequest && _sendsPlacement && !_settings.IsReadReplica)
             {
-                // Older builds reject the zone and the leader priority, so retry without them. This node publishes its zone and priority once the cluster is
-                // upgraded.
+                // Older builds reject the zone and the leader priority, so retry without them. This node will report its zone and leader priority after the
+                // cluster has been upgraded.
                 _sendsPlacement = false;
                 return null;
             }
@@ -122,7 +122,7 @@ internal sealed class JoinClient : IDisposable
                 reason = "its build does not support read replicas. Upgrade all members first";
             }
 
-            // A retry may succeed: perhaps the cluster cannot resolve this node's address yet.
+            // Retry a "member unreachable" error, because this node's address may not be resolvable yet.
             bool mayPass = problem?.Type == ErrorTypes.MemberUnreachable;
             if (!mayPass && response.StatusCode is HttpStatusCode.Conflict or HttpStatusCode.BadRequest or HttpStatusCode.NotFound)
             {

@@ -4,8 +4,8 @@ using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>DNS lists a dual-stack node with an IPv4 and an IPv6 address, but the node may listen on only one of the two. Without this filter, the bootstrap
-/// would wait forever for a response from the unused address. Each node reports the addresses that it does not listen on, and the other nodes skip those
+/// <summary>DNS lists a dual-stack node with an IPv4 and an IPv6 address, but the node may listen on only one of the two. The bootstrap must not wait for a
+/// response from an address that nobody listens on. Each node reports the addresses that it does not listen on, and the other nodes skip those
 /// addresses.</summary>
 internal static class UnboundAddressFilter
 {

@@ -21,7 +21,7 @@ internal sealed class FaultInjector : IDisposable
     private long _framesDelayed;
 
     /// <summary>Starts without faults.</summary>
-    /// <param name="meter">Counts invalid frames that are detected only after their injected delay.</param>
+    /// <param name="meter">Counts delayed frames that turn out to be invalid when they are delivered.</param>
     public FaultInjector(NodeClock clock, PeerCounterCollector meter, ILogger log)
     {
         _clock = clock;

@@ -70,7 +70,8 @@ internal sealed record FaultPlan
 /// <summary>One request to change the faults.</summary>
 /// <param name="To">Receivers, by name.</param>
 /// <param name="From">Senders, by name.</param>
-/// <param name="Fault">The fault for frames to and from the listed nodes. A fault that neither drops nor delays frames clears the previous fault.</param>
+/// <param name="Fault">The fault to apply to the frames of the listed receivers and senders. To clear a fault, pass one that neither drops nor delays
+/// frames.</param>
 /// <param name="LogStallMs">Delay of log writes, in milliseconds; null for no change.</param>
 /// <param name="TickFactor">The clock's speed, from <see cref="NodeClock.MinFactor"/> to <see cref="NodeClock.MaxFactor"/>; null for no change.</param>
 internal sealed record FaultChange(IReadOnlyList<string> To, IReadOnlyList<string> From, PeerFault Fault, int? LogStallMs, double? TickFactor)

@@ -6,7 +6,7 @@ using RaftStore.Node.Runtime;
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>Updates this node's addresses in the configuration if they have changed, so that a node can restart on another machine or port without manual
-/// steps. The update runs once per start, so an operator's later changes are not overwritten.</summary>
+/// steps. The addresses are published only once after startup, so that an operator can change them later.</summary>
 internal sealed class AddressPublisher : IDisposable
 {
     /// <summary>Time between two checks, in milliseconds.</summary>
@@ -40,7 +40,7 @@ internal sealed class AddressPublisher : IDisposable
     public void Dispose() => _stop.Cancel();
 
     /// <summary>Builds the membership change that updates this node's addresses.</summary>
-    /// <returns>Null if no update is needed.</returns>
+    /// <returns>Null if the configuration needs no address update.</returns>
     public static MemberUpdate? FindChange(PeerIdentity self, Configuration members)
     {
         if (members.Find(self.Id) is not { } entry)
@@ -96,7 +96,7 @@ internal sealed class AddressPublisher : IDisposable
 
                 AdminOutcome outcome = await _replica.ChangeMembershipAsync(change, _clock.NowMs + AttemptMs);
 
-                // After any of these results, the address update may have been applied. The next iteration checks whether the configuration has the change.
+                // Each result below means that the address update may have been applied. The next loop iteration checks the configuration to find out.
                 bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.Unchanged or AdminResult.Unknown or AdminResult.TimedOut
                     or AdminResult.NoLeader;
                 if (!mayBeDone && told != outcome.Result)

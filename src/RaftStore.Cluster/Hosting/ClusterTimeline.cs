@@ -1,7 +1,7 @@
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>An election or a membership change, as this node saw it.</summary>
-/// <param name="Kind">One of the names in <c>docs/http-api.md</c>.</param>
+/// <param name="Kind">The event type, as listed in <c>docs/http-api.md</c>.</param>
 /// <param name="Member">The member that the event is about.</param>
 /// <param name="Name">The member's name.</param>
 internal sealed record TimelineEvent(string Kind, long Term, NodeId Member, string Name, string? Reason = null)
@@ -26,7 +26,7 @@ internal sealed class ClusterTimeline
 
     public void Add(TimelineEvent added) => Volatile.Write(ref _events, [.. _events.TakeLast(MaxEvents - 1), added]);
 
-    /// <summary>Records that this node has found a leader. If the term is unchanged, the recorded event is <c>leader-regained</c>.</summary>
+    /// <summary>Records that this node has found a leader. Finding the leader of the same term again is recorded as <c>leader-regained</c>.</summary>
     public void LeaderFound(long term, NodeId leader, string name) =>
         Add(_leader = new TimelineEvent(_leader?.Term == term ? "leader-regained" : "leader-elected", term, leader, name));
 

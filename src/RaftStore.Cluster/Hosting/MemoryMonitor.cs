@@ -26,13 +26,13 @@ internal sealed class MemoryMonitor : IDisposable
     private bool _isLow;
     private long _nextCollectionMs;
 
-    // The resident memory (excluding the store) and the live heap, as measured after the last forced collection.
+    // Two sizes measured after the last forced garbage collection: the resident memory outside the store, and the live heap.
     private long _collectedBytes;
     private long _liveHeapBytes;
 
     /// <summary>Starts monitoring.</summary>
-    /// <param name="tuning">Null for an embedded server, which shares the heap of the host application. If null, the monitor never forces a garbage collection,
-    /// and measures only the store's memory.</param>
+    /// <param name="tuning">Null if the server is embedded in another application and shares that application's heap. If null, the monitor never forces a
+    /// garbage collection, and measures only the store's memory.</param>
     public MemoryMonitor(Replica replica, MemoryBudget budget, IProcessTuning? tuning, ILogger log)
     {
         (_replica, _budget, _tuning, _log) = (replica, budget, tuning, log);
@@ -42,7 +42,7 @@ internal sealed class MemoryMonitor : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _thread.Dispose();
 
-    /// <summary>Whether memory is low. Two thresholds keep the result from flapping.</summary>
+    /// <summary>Whether memory is low. To avoid flapping, the low-memory state ends only when usage is well below the threshold.</summary>
     /// <param name="limits">The cluster's settings; null while the node has no state.</param>
     internal static bool IsLow(MemoryBudget budget, KvLimits? limits, long storeBytes, long liveHeapBytes, bool wasLow)
     {
@@ -64,11 +64,11 @@ internal sealed class MemoryMonitor : IDisposable
         }
     }
 
-    /// <summary>Forces a collection when needed. The store's memory is unmanaged, so the garbage collector underestimates memory use and would collect too
-    /// late.</summary>
+    /// <summary>Forces a garbage collection when needed. The store's memory is unmanaged, so the garbage collector underestimates memory use and would collect
+    /// too late.</summary>
     private void CollectIfDue(long storeBytes)
     {
-        // Reading the working set from the OS is slow, and unnecessary while most of the budget is free.
+        // Asking the OS for the working set is slow, so skip the check while most of the memory budget is free.
         if (_tuning is null || (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < _budget.TotalBytes / 16))
         {
             return;

@@ -111,7 +111,7 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>What a node without a cluster is waiting for; null if the node is only loading its own data.</summary>
     public string? WaitsFor => Volatile.Read(ref _bootstrapper)?.Detail is { Length: > 0 } detail ? detail : null;
 
-    /// <summary>Cancelled when the server begins to shut down. The node may still be serving its last requests.</summary>
+    /// <summary>Cancelled when the server begins to shut down. Requests may still be in progress when this token is cancelled.</summary>
     public CancellationToken Stopping => _shutdown.Token;
 
     /// <summary>Cancelled by a fatal error. After a fatal error, all client connections must be aborted.</summary>
@@ -138,7 +138,7 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>The replica; null until the node has started.</summary>
     public Replica? Replica => Running?.Replica;
 
-    /// <summary>The replica, for callers that run only after the start.</summary>
+    /// <summary>The replica. Use this property only after the node has started.</summary>
     /// <exception cref="InvalidOperationException">The node has not started.</exception>
     public Replica StartedReplica => Replica ?? throw new InvalidOperationException("The node has not started.");
 
@@ -181,7 +181,8 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <inheritdoc cref="RunningNode.IsNewReadReplica"/>
     public bool IsNewReadReplica => Running is { IsNewReadReplica: true };
 
-    /// <summary>True if this read replica is stopping because it was removed while disconnected. To rejoin, start a new node on the same directory.</summary>
+    /// <summary>True if this read replica is stopping because it was removed while disconnected. The read replica can rejoin if a new <c>NodeHost</c> is
+    /// started on the same data directory.</summary>
     public bool WantsToRejoin { get; private set; }
 
     /// <summary>Counters of the peer connections, for metrics.</summary>
@@ -237,8 +238,8 @@ internal sealed class NodeHost : IAsyncDisposable
     internal Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) =>
         PeerProbeResult.AskAsync(Running?.Transport.Self ?? _self, peer, timeoutMs, _network.Sockets);
 
-    /// <summary>If this node is the leader, transfers leadership to another voter. The transfer takes at most the minimum election timeout. If the transfer
-    /// fails, the other voters hold an election. A second call waits for the first call to finish.</summary>
+    /// <summary>If this node is the leader, transfers leadership to another voter. The minimum election timeout limits how long the transfer may take. If the
+    /// transfer fails, the other voters hold an election. Calling this method again does not start a second transfer, but waits for the first.</summary>
     public Task TransferLeadershipAsync()
     {
         lock (_gate)
@@ -259,7 +260,7 @@ internal sealed class NodeHost : IAsyncDisposable
         NodeLog.TransferredLeadership(_log, outcome.Result, outcome.Member);
     }
 
-    /// <summary>With <c>--leave-on-stop</c>, asks the leader to remove this node. Takes at most the maximum election timeout.</summary>
+    /// <summary>With <c>--leave-on-stop</c>, asks the leader to remove this node. The maximum election timeout limits how long this method waits.</summary>
     public async Task LeaveIfWantedAsync()
     {
         if (!_settings.LeavesOnStop || Replica is not { } replica || Volatile.Read(ref _isRemoved) != 0)
@@ -279,7 +280,8 @@ internal sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Finishes pending work within <paramref name="limit"/>, then syncs and closes the node. Later calls wait for the same shutdown.</summary>
+    /// <summary>Finishes pending work within <paramref name="limit"/>, then syncs and closes the node. Calling this method again waits for the shutdown that is
+    /// already in progress.</summary>
     public Task StopAsync(TimeSpan limit)
     {
         lock (_gate)
@@ -398,8 +400,8 @@ internal sealed class NodeHost : IAsyncDisposable
 
         if (_settings.IsReadReplica)
         {
-            // Do not rejoin if an operator removed this read replica. If the replica received the log entry that removed it, it was still in contact with the
-            // leader, so the removal was not automatic.
+            // Do not rejoin if an operator removed this read replica. The leader automatically removes only disconnected read replicas. A replica that received
+            // its own removal entry was connected, so an operator must have removed it.
             WantsToRejoin = Replica?.Status.IsRemoved != true && !Stopping.IsCancellationRequested;
             NodeLog.ReadReplicaRemoved(_log, source, WantsToRejoin ? "joins again" : "stops");
         }
@@ -411,7 +413,7 @@ internal sealed class NodeHost : IAsyncDisposable
         BeginShutdown();
     }
 
-    /// <summary>Halts the node after a fatal error: from now on it applies nothing and sends nothing. Later calls have no effect.</summary>
+    /// <summary>Halts the node after a fatal error: from now on it applies nothing and sends nothing. Only the first fatal error is handled.</summary>
     public void Fail(Exception exception)
     {
         if (Interlocked.Exchange(ref _hasFailed, 1) != 0)
@@ -426,7 +428,7 @@ internal sealed class NodeHost : IAsyncDisposable
             _listener?.Dispose();
             Running?.Halt(failure);
 
-            // Log a stack trace only for bugs. For a storage error, a stack trace would hide the advice in the message.
+            // Log a stack trace only for bugs. A storage error's message tells the operator what to do, and a stack trace would distract from it.
             NodeLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
         }
         catch (Exception secondary) when (secondary is OutOfMemoryException or AggregateException)
@@ -459,8 +461,8 @@ internal sealed class NodeHost : IAsyncDisposable
             }
             catch (StorageIoException hanging)
             {
-                // A thread is still blocked on disk I/O, so do not close the log or the data directory. Closing the log could hang as well. The directory must
-                // stay locked in case the blocked thread resumes writing.
+                // A thread is still blocked on disk I/O, so do not close the log or the data directory. Closing the log could block on the same disk. The
+                // directory must stay locked in case the blocked thread resumes writing.
                 Fail(hanging);
                 return;
             }
@@ -497,7 +499,7 @@ internal sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    /// <summary>The configuration with client addresses filled in. The view is rebuilt when the configuration or an address changes.</summary>
+    /// <summary>The configuration with client addresses filled in. A new instance is built whenever the configuration or a client address changes.</summary>
     private sealed class MembersView
     {
         private readonly Configuration _configuration;

@@ -13,10 +13,10 @@ internal readonly record struct QuotaUsage(long UsedBytes, long LimitBytes, bool
     /// <summary>True if at least 90 % of the quota is used.</summary>
     public bool IsNearlyFull => Percent >= 90;
 
-    /// <summary>True if puts are refused, or soon will be.</summary>
+    /// <summary>True if the store is read-only or nearly full.</summary>
     public bool HasAlarm => IsReadOnly || IsNearlyFull;
 
-    /// <summary>Measures the quota use of a view of the store.</summary>
+    /// <summary>Computes the quota usage for the given view of the store.</summary>
     /// <param name="ownBytes">The node's own quota; 0 for none.</param>
     public static QuotaUsage Of(KvView view, long ownBytes)
     {

@@ -52,8 +52,8 @@ internal sealed class RunningNode : IDisposable
     /// <summary>The connections to the node's peers.</summary>
     public PeerTransport Transport { get; }
 
-    /// <summary>True if this read replica has not yet applied the entry that added it to the cluster. A new replica's state is too stale for
-    /// clients, and may not even contain the cluster's users.</summary>
+    /// <summary>True if this read replica has not yet applied the entry that added it to the cluster. Until a new read replica has applied that entry, it must
+    /// not serve clients: its state may even lack the cluster's users.</summary>
     public bool IsNewReadReplica => Transport.Self.IsReadReplica && Replica.Status.AppliedConfiguration is var applied
         && (ReferenceEquals(applied, Identity.InitialMembers) || applied.NextId <= Identity.Node);
 
@@ -109,7 +109,7 @@ internal sealed class RunningNode : IDisposable
     }
 
     /// <summary>Refuses new requests, waits up to <paramref name="limit"/> for pending requests, syncs, and stops every thread.</summary>
-    /// <exception cref="StorageIoException">The disk hangs. The last entries are not synced, and a thread is still blocked on the disk.</exception>
+    /// <exception cref="StorageIoException">A thread is still blocked on disk I/O, so the last log entries have not been synced.</exception>
     public void Stop(TimeSpan limit)
     {
         Replica.BeginShutdown();

@@ -21,7 +21,7 @@ internal sealed class StartupProgress(ILogger log)
     /// <summary>Cancels the startup the next time that it reports progress.</summary>
     public void Abandon() => _isAbandoned = true;
 
-    /// <summary>Records progress. Called by the starting thread.</summary>
+    /// <summary>Records progress. Called on the thread that starts the node.</summary>
     /// <exception cref="OperationCanceledException">The start was abandoned.</exception>
     public void Take(RecoveryProgress progress)
     {

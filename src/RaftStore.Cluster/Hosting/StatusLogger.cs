@@ -13,8 +13,8 @@ internal sealed class StatusLogger : IDisposable
 {
     private const int IntervalMs = 100;
 
-    /// <summary>The number of polls to wait before logging that the rules version is too old for zones and leader priorities. The wait avoids a false warning
-    /// in a new cluster, which raises its rules version soon after it starts.</summary>
+    /// <summary>The number of polls to wait before logging that the rules version is too old for zones and leader priorities. A new cluster raises its rules
+    /// version soon after it starts, so an immediate warning would be a false alarm.</summary>
     private const int UpgradePolls = 50;
 
     private readonly Replica _replica;
@@ -32,7 +32,8 @@ internal sealed class StatusLogger : IDisposable
     private RulesVersion _rules;
 
     /// <summary>Starts polling.</summary>
-    /// <param name="nameOf">Returns a peer's name from its connections, or null. A new leader may not be in this node's configuration yet.</param>
+    /// <param name="nameOf">Looks up the name of a connected peer; returns null if the name is unknown. A new leader may not be in this node's configuration
+    /// yet.</param>
     /// <param name="onRemoved">Called when this node learns of its removal from the cluster; the argument says how the node learned of the removal.</param>
     public StatusLogger(Replica replica, Func<NodeId, string?> nameOf, ServerSettings settings, ILogger log, Action<string> onRemoved)
     {

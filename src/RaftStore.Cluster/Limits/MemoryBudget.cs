@@ -13,7 +13,7 @@ internal sealed class MemoryBudget(long totalBytes)
     private const long CommandBytes = 20 << 20;
 
     /// <summary>The default for <c>--max-memory</c>, in bytes: the runtime's heap limit. In a container, the heap limit defaults to three quarters of the
-    /// container's memory. Without a heap limit or a container, the default is the machine's memory.</summary>
+    /// container's memory. Outside a container, the default is all of the machine's memory, unless a heap limit is set.</summary>
     public static long DefaultBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
     public long TotalBytes => totalBytes;
@@ -24,7 +24,7 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>The most memory the store may use, in bytes: the quota, plus versions that are dropped but not reclaimed yet.</summary>
     public long MaxStoreBytes => (QuotaBytes / 8 * 9) + (8 << 20);
 
-    /// <summary>The memory for applied entries that are cached for followers, in bytes. Older entries are read from disk.</summary>
+    /// <summary>The memory for applied entries that are cached for followers, in bytes. Log entries that are no longer cached are read from disk.</summary>
     public long LogCacheBytes => Math.Min(totalBytes / 128, 8 << 20);
 
     /// <summary>The memory for entries that are not applied yet, in bytes.</summary>
@@ -33,18 +33,18 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>The memory for writes that are waiting to be proposed, in bytes.</summary>
     public long QueuedBytes => Math.Clamp(totalBytes / 16, CommandBytes, 32 << 20);
 
-    /// <summary>The memory for requests that wait in the fair queues, in bytes. The limit applies to each priority level separately.</summary>
+    /// <summary>The memory for requests that wait in the fair queues, in bytes. Each priority level may use this many bytes.</summary>
     public long FairQueueBytes => Math.Clamp(totalBytes / 16, CommandBytes, 96 << 20);
 
-    /// <summary>Limits the memory of large gRPC requests, from their arrival until their response. One connection may take 7/8 of this memory, because an
-    /// application may send all its puts over one connection.</summary>
+    /// <summary>Limits the memory of large gRPC requests, from their arrival until their response. A single connection may use 7/8 of the request memory,
+    /// because an application may send all its puts over one connection.</summary>
     public MemoryLimiter Requests { get; } = new(totalBytes / 8) { ThresholdFactor = 7 };
 
     /// <summary>Limits the memory of large responses that clients have not read yet.</summary>
     public MemoryLimiter Responses { get; } = new(totalBytes / 16);
 
-    /// <summary>Limits the memory of changes that watches read from history. This limiter is slow to evict a watch, because the watch may be waiting for more
-    /// memory from <see cref="Responses"/>.</summary>
+    /// <summary>Limits the memory of changes that watches read from history. The stall timeout for watches is long, because a watch may be blocked on the
+    /// <see cref="Responses"/> limiter and not on its client.</summary>
     public MemoryLimiter Watches { get; } = new(totalBytes / 16, stallTimeoutMs: 20_000);
 
     /// <summary>The memory for new changes that are queued for slow watches, in bytes.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Cluster.Limits;
 
-/// <summary>An owner of permits. An owner holds its permits until its client has read the data.</summary>
+/// <summary>An owner of permits. The permits are held until the client has read the response data.</summary>
 internal interface IEvictable
 {
     /// <summary>The number of bytes sent to the client so far.</summary>
@@ -12,19 +12,19 @@ internal interface IEvictable
 
 /// <summary>Enforces one of the limits of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first.
 /// Thread-safe.</summary>
-/// <remarks>Each permit has an owner, such as a connection. An owner gets another permit only if it holds fewer bytes than the limiter has free. This per-owner
-/// limit is known as a dynamic threshold (Choudhury and Hahne, 1998). A permit is oversized if it exceeds a quarter of the capacity. Oversized permits do not
-/// count towards the capacity, but only one owner at a time may hold them. If a client stops reading while others wait for memory, its connection is
-/// closed.</remarks>
+/// <remarks>Each permit has an owner, such as a connection. A new permit is granted only if the owner's existing permits total less than the limiter's free
+/// bytes. This per-owner limit is known as a dynamic threshold (Choudhury and Hahne, 1998). A permit is oversized if it exceeds a quarter of the capacity.
+/// Oversized permits are granted outside the capacity, to one owner at a time. If a client stops reading while others wait for memory, its
+/// connection is closed.</remarks>
 /// <param name="capacityBytes">The memory that this limiter manages, in bytes.</param>
-/// <param name="stallTimeoutMs">The time within which an <see cref="IEvictable"/> must send <see cref="MinProgressBytes"/> to avoid eviction. The timeout
-/// applies only while others are waiting for memory.</param>
+/// <param name="stallTimeoutMs">The time within which an <see cref="IEvictable"/> must send <see cref="MinProgressBytes"/> to avoid eviction. An owner is
+/// evicted only while other owners are waiting for memory.</param>
 internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 3000)
 {
     private const int MinProgressBytes = 64 << 10;
 
-    /// <summary>The number of periodic progress checks that make up the stall timeout. The timeout counts checks instead of elapsed time, so that a pause of
-    /// this process does not cause evictions.</summary>
+    /// <summary>An owner is evicted after this many consecutive checks without progress. Checks are counted instead of elapsed time, so that a pause of this
+    /// process does not cause evictions.</summary>
     private const int MaxStalledSweeps = 6;
 
     private readonly Lock _gate = new();
@@ -38,10 +38,11 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     /// <summary>The memory that this limiter manages, in bytes.</summary>
     public long CapacityBytes => capacityBytes;
 
-    /// <summary>One owner, such as a connection, may hold up to this factor times the limiter's free bytes.</summary>
+    /// <summary>The most memory that one owner (such as a connection) may hold, as a multiple of the limiter's free bytes.</summary>
     public int ThresholdFactor { get; init; } = 1;
 
-    /// <summary>The largest permit, in bytes. The largest permit fits two values of the maximum size (a new and a previous value), in any encoding.</summary>
+    /// <summary>The maximum size of a permit, in bytes. The maximum is large enough for a key's new and previous value, even at the largest value size and in
+    /// any encoding.</summary>
     public long MaxPermitBytes => Math.Max(2 * capacityBytes, 68 << 20);
 
     /// <summary>The total size of all granted permits, in bytes.</summary>

@@ -64,7 +64,8 @@ internal sealed class FlagSet
     /// <summary>Where the flag's value came from: the command line, a variable or the file.</summary>
     public string SourceOf(string name) => _values[name].Source;
 
-    /// <summary>Creates the exception for an invalid flag. The message has the flag's source, its value and the reason.</summary>
+    /// <summary>Creates the exception for an invalid flag. The exception message says where the flag was set, what its value is, and why the value is
+    /// invalid.</summary>
     public SettingsException Invalid(string name, string reason)
     {
         (string text, string source) = _values[name];
@@ -76,7 +77,8 @@ internal sealed class FlagSet
     public string? Text(string name, string placeholder, string description, string shownDefault = "none") =>
         Declare(new FlagDefinition(name, placeholder, description, shownDefault));
 
-    /// <summary>Declares a text flag that defaults to empty. An empty value is allowed, so that a deployment template can always pass the flag.</summary>
+    /// <summary>Declares a text flag that defaults to empty. An empty value is allowed, so that a deployment template can pass the flag even when it has no
+    /// value for it.</summary>
     public string TextOrEmpty(string name, string placeholder, string description)
     {
         _declared.Add(new FlagDefinition(name, placeholder, description, "none"));
@@ -111,7 +113,7 @@ internal sealed class FlagSet
     /// <summary>A flag without a value, off by default.</summary>
     public bool Switch(string name, string description) => Text(name, "", description, "off") switch
     {
-        // The configuration library capitalizes JSON's true and false.
+        // .NET configuration turns JSON Booleans into "True" and "False".
         null or "false" or "False" => false,
         "true" or "True" => true,
         _ => throw Invalid(name, "must be true or false."),

@@ -5,14 +5,15 @@ using RaftStore.Kv;
 namespace RaftStore.Cluster.Settings;
 
 /// <summary>The server's settings. Each row declares one flag: its name, default, range and help. To add a flag, add a row.</summary>
-/// <remarks>Get the settings from <see cref="SettingsLoader.Load"/>. The loader validates flag combinations and fills in dependent defaults.</remarks>
+/// <remarks>Get the settings from <see cref="SettingsLoader.Load"/>. The loader validates flag combinations, and fills in defaults that depend on other
+/// flags.</remarks>
 /// <param name="Flags">The values that were given.</param>
 internal sealed record ServerSettings(FlagSet Flags)
 {
     /// <summary>The maximum number of initial members. With more than 15 voters, each write would need more than eight acknowledgements.</summary>
     public const int MaxInitialMembers = 15;
 
-    /// <summary>The largest leader priority; its negation is the smallest. Priorities are only compared with each other, so the exact numbers do not
+    /// <summary>Leader priorities range from minus this value to plus this value. Priorities are only compared with each other, so the exact numbers do not
     /// matter.</summary>
     public const int MaxLeaderPriority = Million;
 
@@ -128,7 +129,8 @@ internal sealed record ServerSettings(FlagSet Flags)
         "Sends traces to this OpenTelemetry collector: over gRPC if its port is 4317, otherwise over HTTP. The standard OTEL_ variables set the protocol, "
         + "headers and sampling.", "OTEL_EXPORTER_OTLP_ENDPOINT, or no tracing");
 
-    /// <summary>In the loaded settings, true only if <c>--insecure</c> was given and other machines can reach one of the addresses.</summary>
+    /// <summary>Whether <c>--insecure</c> was given. <c>SettingsLoader</c> resets this property to false if no listen address is reachable from other
+    /// machines.</summary>
     public bool IsInsecure { get; init; } = Flags.Switch("insecure",
         "Allows addresses other than loopback: for --listen without --tls-cert, for --peer-listen without --peer-tls-cert.");
 
@@ -203,7 +205,7 @@ internal sealed record ServerSettings(FlagSet Flags)
 
     public bool ServesEtcd { get; } = Flags.Choice("etcd-api", ["on", "off"], "Whether etcd's API is served too, on the addresses of --listen.") == "on";
 
-    /// <summary>The reported etcd version. The default is the etcd release that the differential test compares against.</summary>
+    /// <summary>The reported etcd version. The default is the etcd release that RaftStore's compatibility is tested against.</summary>
     public Version EtcdVersion { get; } = Flags.Version("etcd-version", new Version(3, 5, 30),
         "The version reported to etcd's clients, for tools that require a later etcd. It changes no behaviour.");
 

@@ -201,7 +201,8 @@ internal static class SettingsLoader
         }
     }
 
-    /// <summary>Checks flags that belong together. If any of the flags is given, every flag in <paramref name="required"/> must be given.</summary>
+    /// <summary>Checks flags that belong together. If any flag of the group is given, all of the group's <paramref name="required"/> flags must be given
+    /// too.</summary>
     private static void CheckTogether(FlagSet flags, string[] required, params string[] optional)
     {
         if (required.Concat(optional).FirstOrDefault(flags.Has) is { } given && Array.Find(required, name => !flags.Has(name)) is { } missing)

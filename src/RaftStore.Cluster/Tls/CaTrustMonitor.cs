@@ -27,7 +27,8 @@ internal sealed class CaTrustMonitor(TimeSpan grace)
         }
     }
 
-    /// <summary>A token that is cancelled when connections with this chain must close. Returns a cancelled token if the CA is not trusted.</summary>
+    /// <summary>Returns a token that is cancelled when connections that use this certificate chain must be closed. Returns a cancelled token if the CA is not
+    /// trusted.</summary>
     public CancellationToken EndOf(X509Chain? chain)
     {
         lock (_gate)

@@ -16,8 +16,8 @@ internal static class CertificateChecks
     private static readonly Oid ServerAuth = new("1.3.6.1.5.5.7.3.1");
     private static readonly Oid ClientAuth = new("1.3.6.1.5.5.7.3.2");
 
-    /// <summary>Requires a node's certificate to have both serverAuth and clientAuth. A user certificate needs only clientAuth, and a client port certificate
-    /// needs only serverAuth.</summary>
+    /// <summary>Requires a node's certificate to have both serverAuth and clientAuth. A user's certificate needs only the clientAuth key usage, and the
+    /// certificate of the client port needs only serverAuth.</summary>
     public static X509ChainPolicy PeerPolicy(TlsCredentials credentials)
     {
         X509ChainPolicy policy = credentials.TrustOnlyAuthorities()!;
@@ -26,11 +26,12 @@ internal static class CertificateChecks
         return policy;
     }
 
-    /// <summary>Whether a certificate is valid for the given host name or IP address. A wildcard matches one label.</summary>
+    /// <summary>Whether a certificate is valid for the given host name or IP address. A wildcard in the certificate matches exactly one DNS label.</summary>
     public static bool Names(this X509Certificate2 certificate, string host) =>
         Uri.CheckHostName(host) != UriHostNameType.Unknown && certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
 
-    /// <summary>Lists why other nodes would refuse these credentials. Each reason is a phrase without a subject. Expiry is checked elsewhere.</summary>
+    /// <summary>Lists why other nodes would refuse these credentials. Each reason completes a sentence that begins with "The certificate". Expiry is checked
+    /// elsewhere.</summary>
     public static IEnumerable<string> ForPeers(TlsCredentials credentials, ServerSettings settings)
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;
@@ -47,8 +48,9 @@ internal static class CertificateChecks
         }.OfType<string>();
     }
 
-    /// <summary>Lists why clients would refuse these credentials. Each reason is a phrase without a subject, such as "is self-signed".</summary>
-    /// <param name="current">The credentials in use; null at startup. The check assumes that clients trust the CA that issued the certificate in use.</param>
+    /// <summary>Lists why clients would refuse these credentials. Each reason, such as "is self-signed", completes a sentence that begins with "The
+    /// certificate".</summary>
+    /// <param name="current">The credentials in use; null at startup. Clients are assumed to trust the CA of the current certificate.</param>
     public static IEnumerable<string> ForClients(TlsCredentials credentials, TlsCredentials? current, ServerSettings settings)
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;
@@ -68,8 +70,8 @@ internal static class CertificateChecks
         }.OfType<string>();
     }
 
-    /// <summary>Describes what is wrong with a node's certificate chain; null if nothing is wrong. The text omits the sentence's subject, which the caller
-    /// adds.</summary>
+    /// <summary>Describes what is wrong with a node's certificate chain; null if nothing is wrong. The text completes a sentence that begins with "The
+    /// certificate".</summary>
     public static string? DescribePeerFaults(X509ChainStatusFlags faults) => faults switch
     {
         X509ChainStatusFlags.NoError => null,

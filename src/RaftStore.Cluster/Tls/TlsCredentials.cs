@@ -11,8 +11,8 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
 {
     public DateTime NotAfter => Certificate.TargetCertificate.NotAfter.ToUniversalTime();
 
-    /// <summary>The earlier of two times: when the first CA in the certificate's chain expires, and when the last trusted CA expires. Null if the files hold no
-    /// CA.</summary>
+    /// <summary>The time at which any CA in the certificate's chain has expired, or all trusted CAs have expired, whichever comes first. Null if the files hold
+    /// no CA.</summary>
     public DateTime? CaNotAfter { get; private init; }
 
     /// <summary>The earlier of <see cref="NotAfter"/> and <see cref="CaNotAfter"/>.</summary>
@@ -45,8 +45,8 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
     /// <summary>Accepts only certificates that one of the CAs has signed; see <see cref="TrustAnchors.FaultsOf"/>.</summary>
     public X509ChainPolicy? TrustOnlyAuthorities() => Authorities is null ? null : TrustAnchors.PolicyFor(Authorities);
 
-    /// <remarks>Among the trusted CAs, only the latest expiry counts, because the others may be left over from a CA rotation. Every CA in the certificate's own
-    /// chain always counts.</remarks>
+    /// <remarks>Of the trusted CAs, only the one that expires last is considered, because the others may be left over from a CA rotation. In the certificate's
+    /// own chain, the expiry of every CA is considered.</remarks>
     private static DateTime? FindCaExpiry(X509Certificate2 own, X509Certificate2Collection intermediates, X509Certificate2Collection trusted)
     {
         using X509Chain chain = new() { ChainPolicy = TrustAnchors.PolicyFor(trusted) };

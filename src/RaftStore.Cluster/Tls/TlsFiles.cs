@@ -7,7 +7,8 @@ namespace RaftStore.Cluster.Tls;
 /// use.</summary>
 internal sealed class TlsFiles : IDisposable
 {
-    /// <summary>How often the files are reread. Rereading a few kilobytes is cheap, and modification times are unreliable for symbolic links.</summary>
+    /// <summary>How often the files are reread. The files' contents are compared, because the files are small and modification times are unreliable for
+    /// symbolic links.</summary>
     private static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>Daily log warnings begin this long before a certificate expires.</summary>
@@ -25,7 +26,8 @@ internal sealed class TlsFiles : IDisposable
 
     /// <summary>Reads the files.</summary>
     /// <param name="purpose">The certificates' purpose as shown in messages: "clients" or "nodes".</param>
-    /// <param name="findFaults">Lists why the other side would reject the new credentials. The arguments are the new and the current credentials.</param>
+    /// <param name="findFaults">Lists why the other side would reject the new credentials. The callback receives the new credentials and the current
+    /// credentials.</param>
     /// <exception cref="SettingsException">A file cannot be read, or its content is invalid.</exception>
     public TlsFiles(TlsPaths paths, string purpose, Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> findFaults, ILogger log)
     {
@@ -82,8 +84,8 @@ internal sealed class TlsFiles : IDisposable
             TlsCredentials next = TlsCredentials.Read(now.Item1, now.Item2, now.Item3);
             CheckDates(next);
 
-            // Ignore validation errors that the old certificate also has. Some validation errors are harmless: for example, the certificate may lack a host
-            // name that no client uses.
+            // Reject the new certificate only for validation errors that the current certificate does not have. Some validation errors are harmless: for
+            // example, the certificate may lack a host name that no client uses.
             if (_findFaults(next, Current).Except(_findFaults(Current, null)).FirstOrDefault() is { } fault)
             {
                 throw new CryptographicException($"It {fault}");

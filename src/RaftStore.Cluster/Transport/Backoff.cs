@@ -9,7 +9,7 @@ internal sealed class Backoff
     private readonly Func<double> _draw;
     private int _nextMs;
 
-    /// <summary>Starts with the shortest wait.</summary>
+    /// <summary>Creates a backoff that starts at its minimum.</summary>
     /// <param name="minMs">The shortest wait, in milliseconds.</param>
     /// <param name="maxMs">The longest wait, in milliseconds.</param>
     /// <param name="draw">Returns random numbers from 0 to below 1.</param>

@@ -11,11 +11,11 @@ internal sealed class FrameSplitter : IDisposable
     /// <summary>Bytes in a chunk: small enough to stay off the large-object heap, which is collected only with the oldest generation.</summary>
     public const int ChunkBytes = 64 << 10;
 
-    /// <summary>The longest frame that is received into a shared buffer (a chunk). A longer frame is received directly into its own buffer.</summary>
+    /// <summary>The longest frame that is received into a shared buffer (a chunk). A frame that is too long to share a buffer gets its own.</summary>
     public const int MaxSharedFrameBytes = 16 << 10;
 
-    /// <summary>The initial buffer size for a long frame. The buffer fits a typical frame: 256 KiB of entries and a header. For a longer frame, the buffer
-    /// doubles whenever it is full, and the bytes are copied.</summary>
+    /// <summary>The initial buffer size for a long frame. The initial buffer is large enough for a typical frame: 256 KiB of entries and a header. For a longer
+    /// frame, the buffer doubles whenever it is full, and the bytes are copied.</summary>
     public const int MaxFirstBytes = 272 << 10;
 
     /// <summary>The receive buffer is replaced when it has less free space than this, to avoid many small reads from the socket.</summary>
@@ -45,7 +45,7 @@ internal sealed class FrameSplitter : IDisposable
 
     public static ReadOnlyMemory<byte> KeepAlive { get; } = new byte[sizeof(int)];
 
-    /// <summary>The buffer for the next bytes of the connection; never empty.</summary>
+    /// <summary>Returns the free space into which the next bytes are to be received; never empty.</summary>
     public Span<byte> GetBuffer()
     {
         if (_own is not null)

@@ -5,8 +5,8 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Reads and writes the messages before the first frame. The other side is not trusted yet, so lengths are small and checked before anything is
-/// allocated.</summary>
+/// <summary>Reads and writes the messages before the first frame. The peer is not trusted yet, so each message's length is checked against a small limit before
+/// memory is allocated.</summary>
 /// <remarks>
 /// Little-endian:
 /// <code>

@@ -2,8 +2,8 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Checks that a certificate belongs to a member. This node's member list may be outdated: even the leader may have joined while this node was down.
-/// To find new members, this class asks the known members for their member lists. Thread-safe; calls block.</summary>
+/// <summary>Checks that a certificate belongs to a member. This node's member list may be outdated. The list may even lack the leader, if the leader joined
+/// while this node was down. To find new members, this class asks the known members for their member lists. Thread-safe; calls block.</summary>
 internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSockets sockets, PeerLimits limits)
 {
     /// <summary>The maximum response size. The limit leaves room for <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and
@@ -17,7 +17,7 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
     /// <summary>Looks up the sender of a handshake request in this node's member lists; null if no member has that id and name.</summary>
     public Member? FindKnown(HandshakeRequest request) => Find(request, transport.Members) ?? Find(request, transport.Newest);
 
-    /// <summary>Whether an unknown sender is accepted as a member. Always true without TLS, because a sender could claim any name anyway.</summary>
+    /// <summary>Whether an unknown sender is accepted as a member. Without TLS every sender is accepted, because names cannot be verified.</summary>
     public bool Admits(PeerSocket socket, HandshakeRequest request)
     {
         if (sockets.Credentials is null || sockets.TrustedNames.Any(socket.HasName))

@@ -8,7 +8,7 @@ namespace RaftStore.Cluster.Transport;
 /// <see cref="Send"/> never blocks.</summary>
 /// <remarks> If nothing is queued, the caller's thread sends a short frame directly. Any bytes that the kernel does not accept at once are queued. A direct
 /// send saves a thread wake-up. All other frames are queued, and the channel's thread sends them in batches. On two cores, a 300-byte round trip over loopback
-/// takes 18–23 µs of CPU time with direct sends. With queued sends, the round trip takes 38–43 µs. </remarks>
+/// takes 18–23 µs of CPU time with direct sends. Queuing every frame raises the CPU time to 38–43 µs. </remarks>
 internal sealed class OutgoingConnection : IDisposable
 {
     private readonly Lock _gate = new();
@@ -27,7 +27,7 @@ internal sealed class OutgoingConnection : IDisposable
     private readonly ILogger _log;
     private readonly Thread _thread;
 
-    // Guarded by _gate. Not null from the handshake until the connection is closed.
+    // Guarded by _gate. The socket is set after the handshake, and cleared when the connection closes.
     private PeerSocket? _socket;
     private bool _isSending;
     private bool _isBroken;
@@ -95,8 +95,8 @@ internal sealed class OutgoingConnection : IDisposable
         return true;
     }
 
-    /// <summary>Call this method when there is evidence that the peer is alive. Skips the reconnect backoff, and checks whether the current connection is
-    /// stale, for example because the peer has restarted.</summary>
+    /// <summary>Reconnects without waiting for the backoff, because the peer is known to be alive. Also checks whether the current connection is stale, as it
+    /// is after the peer restarts.</summary>
     public void Probe()
     {
         lock (_gate)
@@ -269,7 +269,7 @@ internal sealed class OutgoingConnection : IDisposable
     }
 
     /// <summary>Sends until the queue is empty. No other thread sends meanwhile, because <see cref="_isSending"/> is set.</summary>
-    /// <param name="staysSending">If true, <see cref="_isSending"/> stays set when this method returns, so other threads still cannot send.</param>
+    /// <param name="staysSending">True to keep other threads from sending after this method returns, by leaving <see cref="_isSending"/> set.</param>
     /// <returns>Why the connection ended, or null.</returns>
     private string? Drain(PeerSocket socket, bool staysSending = false)
     {

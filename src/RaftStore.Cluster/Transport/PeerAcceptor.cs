@@ -17,7 +17,7 @@ internal interface IBootstrapHandler
 /// <summary>Serves connections on the peer port: performs the handshake, then passes the connection to the bootstrap handler or the running node. Rejected
 /// connections are closed and counted.</summary>
 /// <param name="self">The identity that this node uses until it belongs to a cluster.</param>
-/// <param name="describe">Builds this node's response to a probe. The arguments are the sender's name and peer address.</param>
+/// <param name="describe">Builds this node's response to a probe. The callback receives the name and the peer address of the probing node.</param>
 /// <param name="sockets">Opens and counts connections.</param>
 internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerInfo> describe, PeerLimits limits, PeerSockets sockets, ILogger log)
 {
@@ -71,7 +71,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
 
             if (response.Refusal == HandshakeRefusal.Target && transport?.Members.IsMember(new NodeId(request.SenderId)) == true)
             {
-                // The sender's member list is outdated, so the sender takes this node for a former member that had the same name or address.
+                // The sender has an outdated member list, and mistakes this node for a former member with the same name or address.
                 sockets.Meter.CountHandshakeRefused();
                 return;
             }

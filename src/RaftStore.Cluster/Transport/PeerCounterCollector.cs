@@ -33,7 +33,7 @@ internal sealed class PeerCounterCollector
     public void CountClosed() => Interlocked.Decrement(ref _connectionsOpen);
 }
 
-/// <summary>Counters of the peer connections since the start.</summary>
+/// <summary>Statistics of the peer connections since the node started.</summary>
 /// <param name="HandshakesRefused">Connections closed because the other side was not the expected node.</param>
 /// <param name="FramesRefused">Connections closed because of malformed frames.</param>
 /// <param name="FramesDropped">Frames not sent because a queue was full or a connection was missing.</param>

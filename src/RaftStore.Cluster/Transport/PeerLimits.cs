@@ -5,13 +5,13 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>Limits and timeouts of the peer connections. Only tests override the defaults, to shorten the timeouts.</summary>
 internal sealed record PeerLimits
 {
-    /// <summary>The maximum number of concurrent handshakes. Above the limit, the oldest connection is closed. The limit bounds the memory for unidentified
-    /// connections, but still lets all members of a large cluster reconnect at once. The oldest connection is rarely a member's, because members finish their
-    /// handshakes in milliseconds.</summary>
+    /// <summary>The maximum number of concurrent handshakes. If there are too many handshakes, the connection with the oldest one is closed. The limit bounds
+    /// the memory for unidentified connections, but still lets all members of a large cluster reconnect at once. The oldest connection is rarely a member's,
+    /// because members finish their handshakes in milliseconds.</summary>
     public const int MaxHandshakes = 32;
 
-    /// <summary>The longest frame that the calling thread may send directly if nothing is queued. Copying a frame of this size into the kernel costs less than
-    /// waking another thread (10–25 µs).</summary>
+    /// <summary>The size limit for frames that bypass an empty send queue and are sent on the caller's thread. Copying a frame of this size into the kernel
+    /// costs less than waking another thread (10–25 µs).</summary>
     public int MaxDirectBytes { get; init; } = 64 << 10;
 
     /// <summary>Timeout for the TLS handshake and the handshake request on an accepted connection, in milliseconds. Together, the TLS handshake and the request
@@ -45,22 +45,22 @@ internal sealed record PeerLimits
     /// removal.</summary>
     public int LingerMs { get; init; } = 30_000;
 
-    /// <summary>How often to look for removed members, in milliseconds. If a member has not heard that it was removed, it is told in its next
+    /// <summary>How often to look for removed members, in milliseconds. If a member is unaware that it was removed, it finds out in its next
     /// handshake.</summary>
     public int LingerCheckMs { get; init; } = 5000;
 
-    /// <summary>The memory limit for incomplete frames from non-members. The first <see cref="FrameSplitter.MaxFirstBytes"/> of each frame do not count. The
-    /// limit allows two frames of maximum length, because an unknown peer may be a newly added leader.</summary>
+    /// <summary>The memory limit for incomplete frames from non-members. The first <see cref="FrameSplitter.MaxFirstBytes"/> of each frame are exempt from the
+    /// limit. The limit allows two frames of maximum length, because an unknown peer may be a newly added leader.</summary>
     public const long MaxNonMemberFrameBytes = 2L * PeerFrames.MaxLengthBytes;
 
-    /// <summary>The longest frame accepted on a channel. The bulk channel carries entries and forwarded writes, so it has the highest limit. On the control and
-    /// snapshot channels, the limit only has to allow a frame with the largest possible member list.</summary>
+    /// <summary>The longest frame accepted on a channel. The bulk channel carries entries and forwarded writes, so it has the highest limit. The control and
+    /// snapshot channels need only enough room for the largest possible member list.</summary>
     public static int MaxFrameBytes(PeerChannel channel) => channel == PeerChannel.Bulk ? PeerFrames.MaxLengthBytes : 4 << 20;
 
     /// <summary>The capacity of a channel's send queue, in bytes. Frames that do not fit are dropped, and the Raft core resends them. An empty queue accepts a
     /// frame of any size.</summary>
-    /// <remarks>The control queue holds over 10,000 heartbeats. The bulk queue holds twice the bytes that the Raft core keeps in flight per follower, which
-    /// leaves room for forwarded requests. The snapshot queue holds 16 chunks, enough for any send rate.</remarks>
+    /// <remarks>The control queue holds over 10,000 heartbeats. The bulk queue is twice as large as Raft's limit on in-flight bytes per follower, to leave room
+    /// for forwarded requests. The snapshot queue holds 16 snapshot chunks, so the queue never limits the transfer rate.</remarks>
     public static int MaxQueueBytes(PeerChannel channel) => channel switch
     {
         PeerChannel.Control => 1 << 20,

@@ -1,14 +1,15 @@
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>All connections with one other node, by channel and direction. A link is modified only under the transport's lock.</summary>
+/// <summary>All connections with one other node, by channel and direction. Hold the <c>PeerTransport</c> lock to modify an instance.</summary>
 internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection[] outgoing)
 {
     private int _isProbed;
 
-    /// <summary>The peer's description, from the configuration or, for a non-member, from the handshake.</summary>
+    /// <summary>The peer's identity and addresses, taken from the configuration for a member and from the handshake for a non-member.</summary>
     public Member Peer { get; } = peer;
 
-    /// <summary>True if this node does not know the peer as a member. The peer may be a new member, because this node's log may be behind.</summary>
+    /// <summary>True if this node does not know the peer as a member. An unknown peer may be a new member whose addition has not reached this node's log
+    /// yet.</summary>
     public bool IsNonMember { get; } = isNonMember;
 
     /// <summary>The connections that this node opened, by channel.</summary>

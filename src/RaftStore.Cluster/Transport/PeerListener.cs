@@ -168,8 +168,8 @@ internal sealed class PeerListener : IDisposable
         }
         catch (OutOfMemoryException e)
         {
-            // The frame does not fit in memory. Stop the node with a fatal error. If only the connection were closed, the peer would reconnect and resend the
-            // same committed data forever.
+            // There is not enough memory for a received frame, so stop the node. Merely closing the connection would not help: the peer would reconnect and
+            // resend the same committed data forever.
             _onFatal(e);
         }
         catch (Exception e)

@@ -2,8 +2,8 @@ using RaftStore.Node;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Log lines of the peer connections: event ids 2000 to 2099. The "Standing" placeholder is empty for a member, and marks any other peer as a
-/// non-member.</summary>
+/// <summary>Log lines of the peer connections: event ids 2000 to 2099. In the message templates, {Standing} is a suffix that marks a non-member; it is empty
+/// for a member.</summary>
 internal static partial class PeerLog
 {
     [LoggerMessage(2000, LogLevel.Information, "Listening for peers on {Address}")]

@@ -23,7 +23,7 @@ internal readonly record struct PeerProbeResult(PeerInfo? Node, string Error)
         }
     }
 
-    /// <summary>Probes an address, and blocks.</summary>
+    /// <summary>Probes an address synchronously.</summary>
     public static PeerProbeResult Ask(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
     {
         try

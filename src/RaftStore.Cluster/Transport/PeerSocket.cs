@@ -9,7 +9,7 @@ namespace RaftStore.Cluster.Transport;
 /// may close the connection.</summary>
 internal sealed class PeerSocket : IDisposable
 {
-    /// <summary>The maximum number of buffers in one send. A send with more buffers would make the runtime allocate memory.</summary>
+    /// <summary>The maximum number of buffers in one send. Above this limit, .NET allocates memory for each send.</summary>
     public const int MaxGather = 16;
 
     private readonly Socket _socket;
@@ -235,7 +235,7 @@ internal sealed class PeerSocket : IDisposable
     }
 
     /// <summary>Shuts down the sending side, and waits until the other side has read everything and closed its end.</summary>
-    /// <returns>False if data may have been lost.</returns>
+    /// <returns>False if the other side may not have received all data.</returns>
     public bool TryFinish(int timeoutMs)
     {
         try

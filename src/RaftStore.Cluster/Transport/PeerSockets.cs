@@ -7,7 +7,7 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>Opens, accepts and counts a node's peer connections. The connections use TLS if the node has certificates.</summary>
 internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certificates = null)
 {
-    /// <summary>The connect timeout is split among a host's IP addresses, but into no more than this many parts.</summary>
+    /// <summary>The connect timeout is divided by the number of the host's IP addresses, or by this number if it is smaller.</summary>
     private const int MaxShares = 4;
 
     /// <summary>Counts connections and bytes.</summary>

@@ -8,9 +8,9 @@ using RaftStore.Cluster.Tls;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>Encrypts one connection between nodes with TLS. Each side must have a certificate from a CA that the other side trusts.</summary>
-/// <remarks>A sender must never block, and <see cref="SslStream"/> cannot do partial writes. This class buffers the encrypted bytes, and reports a send as
-/// complete only when the kernel has accepted them all. After an incomplete send, the caller must retry with the same bytes. A retry continues from the buffer,
-/// without encrypting the bytes again.</remarks>
+/// <remarks>A sender must never block, and <see cref="SslStream"/> cannot do partial writes. This class buffers the encrypted bytes, and a send is complete
+/// only when the kernel has accepted the whole buffer. After an incomplete send, the caller must retry with the same bytes. A retried send writes the rest of
+/// the buffered bytes, and does not encrypt them again.</remarks>
 internal sealed class PeerTlsStream : IDisposable
 {
     /// <summary>The maximum number of bytes to encrypt at a time.</summary>
@@ -40,7 +40,7 @@ internal sealed class PeerTlsStream : IDisposable
         string? fault = null;
         _stream = new SslStream(new EncryptedStream(this), leaveInnerStreamOpen: true, (_, certificate, chain, _) =>
         {
-            // The certificate's name is checked later: only the peer handshake says which node the other side claims to be.
+            // The name in the certificate is checked after the peer handshake, in which the other side says which node it is.
             Distrusted = certificates.Trust.EndOf(chain);
             fault = certificate is null ? "the other side has no certificate: start it with --peer-tls-cert"
                 : CertificateChecks.DescribePeerFaults(TrustAnchors.FaultsOf(chain)) is { } why ? $"the certificate {certificate.Subject} {why}" : null;

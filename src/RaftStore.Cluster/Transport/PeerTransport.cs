@@ -8,10 +8,10 @@ namespace RaftStore.Cluster.Transport;
 
 /// <summary>The network of one running node: three channels to every other member, and the connections that other members open. This class and the types that
 /// its connections share are thread-safe.</summary>
-/// <remarks> A connection carries frames in one direction only, from the node that opened it. If two nodes dial each other at the same time, both connections
-/// are kept. The incoming and the outgoing connection can fail independently. The transport takes its member list from the Raft configuration. A removed member
-/// stays connected for a while, so that it learns of its removal. The transport also accepts an unknown node of the same cluster, which may be a new member
-/// that is not in this node's log yet (see <see cref="MemberCertificateCheck"/>). </remarks>
+/// <remarks> A connection carries frames in one direction only, from the node that opened it. Two nodes that dial each other therefore keep both connections,
+/// one for each direction. The incoming and the outgoing connection can fail independently. The transport takes its member list from the Raft configuration. A
+/// removed member stays connected for a while, so that it learns of its removal. The transport also accepts an unknown node of the same cluster, which may be a
+/// new member that is not in this node's log yet (see <see cref="MemberCertificateCheck"/>). </remarks>
 internal sealed class PeerTransport : IPeerTransport, IDisposable
 {
     private const int Channels = 3;
@@ -207,7 +207,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>Breaks the connections with the named peers, for fault injection. The peers then reconnect as usual.</summary>
+    /// <summary>Closes the connections with the named peers, for fault injection. The closed connections are reopened as usual.</summary>
     public void Reset(IReadOnlyCollection<string> names)
     {
         foreach (PeerLink link in Links.Values.Where(link => names.Contains(link.Peer.Name)))
@@ -282,7 +282,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         link.EndProbe();
         lock (_gate)
         {
-            // Hold the lock, so that the member cannot reconnect and deliver a frame between the check and the report.
+            // Hold the lock while reporting the member as down, so that it cannot reconnect and deliver a frame in the meantime.
             if (responds || _isStopped || link.HasIncoming)
             {
                 return;
@@ -447,7 +447,8 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         {
             Volatile.Write(ref _versions, _versions.SetItem(peer, response.ProgramVersion));
 
-            // A new incarnation means that the peer has restarted. This check detects a leader that restarted so quickly that no probe failed.
+            // A new incarnation means that the peer has restarted. Comparing incarnations detects a leader's restart even if it was too quick for a probe to
+            // fail.
             ulong previous = _incarnations.GetValueOrDefault(peer);
             _incarnations[peer] = response.Incarnation;
             if (previous != 0 && response.Incarnation != 0 && previous != response.Incarnation)

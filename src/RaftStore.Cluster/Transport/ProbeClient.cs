@@ -12,8 +12,8 @@ internal static class ProbeClient
 
     /// <summary>Sends one probe.</summary>
     /// <param name="address">The address, as host:port.</param>
-    /// <param name="timeoutMs">The timeout in milliseconds, applied separately to connecting and to waiting for the response. DNS resolution is not
-    /// included.</param>
+    /// <param name="timeoutMs">The timeout in milliseconds, applied separately to connecting and to waiting for the response. The timeout does not cover DNS
+    /// resolution.</param>
     /// <exception cref="SocketException">The address is unreachable, or the host name is unknown.</exception>
     /// <exception cref="HandshakeException">The response is not from a compatible RaftStore node.</exception>
     /// <exception cref="FormatException">The address is malformed.</exception>
@@ -48,7 +48,7 @@ internal static class ProbeClient
         }
     }
 
-    /// <summary>Whether the host that a node advertises resolves to the probed address. This check is needed because discovery uses IP addresses, whereas
-    /// certificates contain host names.</summary>
+    /// <summary>Whether the host that a node advertises resolves to the probed address. Discovery probes IP addresses, but certificates contain host names, so
+    /// the two must be matched.</summary>
     private static bool LeadsTo(string stated, string called) => PeerAddress.Parse(stated).Resolve().Intersect(PeerAddress.Parse(called).Resolve()).Any();
 }

@@ -8,7 +8,7 @@ namespace RaftStore.Kv.Archive;
 /// <param name="AppliedIndex">The index of the last Raft log entry whose changes are in this list.</param>
 /// <param name="TimeMs">When the list was written, in milliseconds since 1970.</param>
 /// <param name="Keys">The number of live keys at <paramref name="Revision"/>.</param>
-/// <param name="Changes">The number of changes; 0 if only users or settings changed.</param>
+/// <param name="Changes">The number of key changes in the list; 0 if only users or settings changed.</param>
 public sealed record ChangeArchiveHeader(long AfterRevision, long Revision, long AppliedIndex, long TimeMs, long Keys, long Changes);
 
 /// <summary>The binary format of a list of archived changes. RaftStore.Backup defines the enclosing file and its checksums.</summary>

@@ -7,17 +7,17 @@ using RaftStore.Kv.Tables;
 namespace RaftStore.Kv.Archive;
 
 /// <summary>Rolls a store from a backup forward, by applying archived changes up to a revision or a time. Not thread-safe.</summary>
-/// <remarks>Keys keep their original revisions, versions and leases. A revision is never applied in part. Each change list also holds a copy of the users and
-/// settings. The restored users and settings come from the last replayed list that was written by the target time. Lease renewals, locks and logins are not
-/// archived, so the backup's copies may be outdated. The replay removes all locks, all logins and all leases without keys, and renews the remaining leases. The
-/// replay compacts history as it goes, so it needs no more memory than a node.</remarks>
+/// <remarks>Keys keep their original revisions, versions and leases. Each revision is applied completely or not at all. Each archived change list also holds a
+/// copy of the users and settings. The replay restores the newest copy that was written at or before the target time. Lease renewals, locks and logins are not
+/// archived, so their state at the target time is unknown. The replay therefore removes all locks and logins. Leases that have keys are renewed, and all other
+/// leases are removed. The replay compacts history as it goes, so it needs no more memory than a node.</remarks>
 public sealed class ChangeArchiveReplayer
 {
-    /// <summary>The TTL for a restored lease whose original TTL is unknown, because the lease ended before its key was archived. Ten minutes give an operator
-    /// time to inspect the restored key.</summary>
+    /// <summary>The TTL for a restored lease whose original TTL is unknown. The archive lacks the TTL if the lease had already ended when its key was archived.
+    /// A TTL of ten minutes gives an operator time to inspect the restored key before it expires.</summary>
     internal const long UnknownTtlMs = 10 * 60_000;
 
-    /// <summary>Memory is reclaimed after this many revisions.</summary>
+    /// <summary>The number of revisions to replay between two passes that reclaim memory.</summary>
     private const int ReclaimInterval = 64;
 
     private readonly KvStore _store;
@@ -25,11 +25,11 @@ public sealed class ChangeArchiveReplayer
     private readonly long _lastRevision;
     private readonly long _lastTimeMs;
 
-    // All changes up to this revision have been applied. The store's own revision can be lower, because a change list may end with revisions that changed no
-    // key. The store does not advance to a revision without key changes if that revision might be later than the target time.
+    // All changes up to this revision have been applied. The store's revision can be lower than this field if a change list ends with revisions that changed no
+    // key. The replay skips those trailing revisions if they might be later than the target time.
     private long _covered;
 
-    /// <summary>Prepares a store for the replay. Nothing else may use the store.</summary>
+    /// <summary>Prepares a store for the replay. The replayer needs exclusive access to the store.</summary>
     /// <param name="lastRevision">The last revision to apply; at least the store's revision.</param>
     /// <param name="lastTimeMs">The target time, in milliseconds since 1970. The replay stops before the first revision that is later than the target
     /// time.</param>
@@ -49,15 +49,16 @@ public sealed class ChangeArchiveReplayer
         EndRevision(publishes: true);
     }
 
-    /// <summary>The original cluster's log index at the time that the restored users and settings were copied.</summary>
+    /// <summary>The log index, in the original cluster, from which the restored users and settings date.</summary>
     public long AppliedIndex { get; private set; }
 
-    /// <summary>Applies the changes that the store lacks, up to the target revision or time. Reads the list to its end, and publishes the result.</summary>
-    /// <returns>False if the list goes beyond the target revision, or has a change after the target time; the caller must not apply further lists. The replay
-    /// continues even if the list itself was written after the target time. A partitioned node may write a list late, and still lack changes from before the
-    /// target time.</returns>
-    /// <exception cref="FormatException">The change list is invalid, begins after the store's revision, or does not continue the backup's history. After this
-    /// exception, discard the store.</exception>
+    /// <summary>Applies the changes that the store lacks, up to the target revision or time. Always reads the whole change list, and then makes the new state
+    /// visible to readers.</summary>
+    /// <returns>False if the replay has reached its target, so the caller must not apply further change lists. The target is reached when a list goes beyond
+    /// the target revision, or has a change after the target time. A list that was merely written after the target time does not end the replay, because its
+    /// author may have been partitioned and missed earlier changes.</returns>
+    /// <exception cref="FormatException">The change list is invalid, begins after the store's revision, or does not continue the backup's history. A failed
+    /// replay leaves the store unusable.</exception>
     public bool Apply(ChangeArchiveReader changes)
     {
         ChangeArchiveHeader header = changes.Header;
@@ -83,8 +84,8 @@ public sealed class ChangeArchiveReplayer
 
                 EndRevision(publishes: _state.AppliedIndex % ReclaimInterval == 0);
 
-                // The list's changes may depend on a newer rules version. If the list has a newer rules version, apply the list's users, settings and other
-                // tables, even if they are later than the target time.
+                // Archived changes may depend on the rules version of their list. If the list raises the rules version, restore its users, settings and other
+                // tables even if it was written after the target time.
                 if (isInTime || changes.Tables.Get<RulesVersionTable>().Version > _state.Rules)
                 {
                     UseTables(changes);
@@ -116,7 +117,7 @@ public sealed class ChangeArchiveReplayer
     private static FormatException Diverged(FormattableString how) =>
         ChangeArchiveReader.Invalid($"The changes belong to another history than the backup: {FormattableString.Invariant(how)}.");
 
-    /// <summary>Begins applying a log entry, and compacts all history. The entry's first change gets the given revision.</summary>
+    /// <summary>Begins applying a log entry, and compacts all history. <paramref name="revision"/> is assigned to the first change in the log entry.</summary>
     private void BeginRevision(long revision)
     {
         _state.BeginEntry(_state.AppliedIndex + 1, _state.ClusterTimeMs);
@@ -145,7 +146,7 @@ public sealed class ChangeArchiveReplayer
         }
     }
 
-    /// <summary>Restores the archived quota limits. Each quota's usage is taken from the keys in this store. Quotas are not enforced during the
+    /// <summary>Restores the archived quota limits. Quota usage is not archived, so it is recomputed from the restored keys. Quotas are not enforced during the
     /// replay.</summary>
     private void UseQuotas(QuotaTable archived)
     {

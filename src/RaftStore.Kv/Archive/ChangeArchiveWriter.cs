@@ -10,16 +10,16 @@ public static class ChangeArchiveWriter
     /// <summary>Bytes to copy under the read lock at a time: about a hundred changes.</summary>
     private const int BatchBytes = 16 << 10;
 
-    /// <summary>A hash of the settings, the users, the rules version and the limits of quotas. The tables that hold this data can change without creating a
-    /// revision.</summary>
+    /// <summary>A hash of the settings, the users, the rules version and the limits of quotas. Settings, users, rules and quotas can all change without
+    /// creating a revision.</summary>
     public static UInt128 HashOfTables(KvView view) => new TableViews(ChangeArchiveFormat.TablesOf(view)).Hash;
 
     /// <summary>Writes all changes after a revision, up to the reader's revision. Runs lazily, and yields the number of bytes written in each step.</summary>
-    /// <param name="after">The revision after which to start. The allowed range is from <see cref="KvReader.FirstChange"/> - 1 to the reader's
-    /// revision.</param>
+    /// <param name="after">The revision after which to start. This revision must be at least <see cref="KvReader.FirstChange"/> minus 1, and at most the
+    /// reader's revision.</param>
     /// <param name="nowMs">The wall clock, in milliseconds since 1970.</param>
     /// <param name="timeOf">Converts a change's revision and cluster time to milliseconds since 1970. Called under the store's read lock.</param>
-    /// <exception cref="RevisionCompactedException">The changes were compacted, and the reader held them in memory for too long.</exception>
+    /// <exception cref="RevisionCompactedException">The reader has expired, because it kept compacted changes in memory for too long.</exception>
     public static IEnumerable<int> Write(KvReader reader, long after, long nowMs, Func<long, long, long> timeOf, IBufferWriter<byte> target)
     {
         (KvView view, VersionStore store, long position) = (reader.View, reader.Store, reader.FindFirstChange(after));

@@ -2,10 +2,11 @@ namespace RaftStore.Kv.Auth;
 
 /// <summary>A user, or a machine with a token.</summary>
 /// <param name="Name">The account's name. No two users share a name, and no two tokens do.</param>
-/// <param name="IsToken">True for a machine's token.</param>
+/// <param name="IsToken">True if the account is a machine with a token; false if it is a user.</param>
 /// <param name="Number">Identifies the account for as long as it exists. An account recreated with the same name gets a new number.</param>
 /// <param name="Secret">The hash of the password or the token; empty if there is none.</param>
-/// <param name="SecretRevision">The auth revision at which the secret was last changed. Changing the password invalidates all earlier logins.</param>
+/// <param name="SecretRevision">The auth table's revision when the password or token was last changed. Changing the password invalidates all earlier
+/// logins.</param>
 /// <param name="ExpiresMs">When a token expires, in milliseconds since 1970; 0 for never.</param>
 /// <param name="Roles">The names of the account's roles.</param>
 public sealed record AuthAccount(

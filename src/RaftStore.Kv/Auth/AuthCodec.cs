@@ -38,7 +38,7 @@ internal ref struct AuthCodec(ReadOnlySpan<byte> source)
         return Encoding.UTF8.GetString(text);
     }
 
-    /// <summary>Reads the number of elements that follow. Each element takes at least eight bytes.</summary>
+    /// <summary>Reads the number of elements that follow. The count is invalid unless at least eight bytes remain for each element.</summary>
     internal int ReadCount()
     {
         long count = ReadNumber();

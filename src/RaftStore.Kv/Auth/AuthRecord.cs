@@ -62,7 +62,7 @@ public abstract record AuthRecord(string Name)
     private protected abstract void WriteRest(IBufferWriter<byte> target);
 }
 
-/// <summary>The kind of a record. Logs contain these numbers, so a number is never reused.</summary>
+/// <summary>The kind of a record. The enum's values are stored in the Raft log, so never reuse a value.</summary>
 internal enum AuthRecordKind : long
 {
     Role = 1,

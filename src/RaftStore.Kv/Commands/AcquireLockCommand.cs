@@ -9,8 +9,8 @@ namespace RaftStore.Kv.Commands;
 /// <param name="Name">The lock's name.</param>
 /// <param name="Owner">A name that the client chooses. If a claim with this non-empty owner exists, that claim is renewed with the new TTL.</param>
 /// <param name="TtlMs">How long the claim lives after each renewal of its lease, in milliseconds.</param>
-/// <param name="Ticket">A unique id of the request, above 0. <see cref="LeaveLockCommand"/> ends a claim only if no later request has taken over the
-/// claim.</param>
+/// <param name="Ticket">A unique id of the request, above 0. <see cref="LeaveLockCommand"/> uses this id to cancel the request's claim, unless a later request
+/// by the same owner has renewed the claim.</param>
 /// <param name="Waits">True to join the queue if another owner holds the lock.</param>
 /// <param name="Exists">True to renew the owner's existing claim, and never create a new claim.</param>
 /// <remarks><see cref="KvResult.Lease"/> holds the claim's lease. The result reuses <see cref="KvResult.Version"/> for the fencing token, which is 0 while the
@@ -108,8 +108,8 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
             return entry.Unchanged(KvStatus.TooManyLeases);
         }
 
-        // The queue is ordered by lease id, so the new id must be above the last claim's. Ids are normally derived from the log index. The last claim may have
-        // a higher id, because id allocation skips the ids that clients have chosen.
+        // A lock's queue is ordered by lease id, so the new claim needs a higher lease id than the last claim in the queue. Lease ids are normally derived from
+        // the log index. The last claim's lease id can be higher than the derived id, because the store skips ids that clients have already taken.
         long lease = Math.Max(state.AppliedIndex * GrantLeaseCommand.IdsPerEntry, queue.LastLease + 1);
         LockClaim added = new(Name, Owner, state.Leases.FreeIdFrom(lease), Ticket, Token: 0);
         if (!state.HasCapacityFor(added.StoredBytes + LeasesView.StoredBytesEach))

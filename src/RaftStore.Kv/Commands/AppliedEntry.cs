@@ -19,14 +19,15 @@ internal sealed class AppliedEntry(KvState state)
     /// <summary>The result for the proposer. The result is not final until the entry's remaining work is done.</summary>
     internal KvResult Result { get; set; }
 
-    /// <summary>True once a transaction has passed the quota check for all its puts. While this flag is set, puts skip their own quota checks. Checking each
-    /// put again could fail midway, because the transaction's deletes add tombstones.</summary>
+    /// <summary>True once a transaction has passed the quota check for all its puts. While this flag is set, puts skip their own quota checks. A second quota
+    /// check could fail halfway through the transaction, because the transaction's deletes add tombstones.</summary>
     internal bool HasCheckedQuota { get; set; }
 
     /// <summary>The remaining budget for returning range items inline in the result.</summary>
     internal InlineItemBudget Inline { get; set; }
 
-    /// <summary>The B+tree leaf that will probably hold the next put's key. A wrong guess only slows down the lookup.</summary>
+    /// <summary>A hint for the next put: the B+tree leaf in which its key probably belongs. A wrong hint is harmless, and only makes the key lookup
+    /// slower.</summary>
     internal IndexNode? LikelyLeaf { get; set; }
 
     /// <summary>The permissions of the entry's caller.</summary>
@@ -58,8 +59,8 @@ internal sealed class AppliedEntry(KvState state)
     }
 
     /// <summary>Builds the result of a command that did not create a revision.</summary>
-    /// <param name="held">The item that failed the condition, if any. Since rules version 3, the result omits the item's value, because clients never receive
-    /// that value.</param>
+    /// <param name="held">The item that failed the condition, if any. Since rules version 3, the result omits the item's value, because a client is never sent
+    /// the value when a condition fails.</param>
     internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) => new(status, state.Revision, 0, 0,
         state.Rules >= RulesVersion.V3 && held is { } item ? item.AsSpan().WithoutValue().ToItem() : held?.ToItem());
 
@@ -79,12 +80,12 @@ internal sealed class AppliedEntry(KvState state)
 
     /// <summary>Defers the rest of a long command to later calls of <see cref="Continue"/>, so that the apply thread can do other work in between. Readers
     /// never see a partly applied command.</summary>
-    /// <param name="rest">The remaining work. The enumerator must yield after each version that it changes. If the enumerator calls <c>ContinueWith</c> again,
-    /// the new work runs as soon as the enumerator yields.</param>
+    /// <param name="rest">The remaining work. The enumerator must yield after each version that it changes. Calls can be nested: work that the enumerator
+    /// itself passes to <c>ContinueWith</c> starts at the enumerator's next yield.</param>
     internal void ContinueWith(IEnumerator rest) => _rest.Push(rest);
 
     /// <summary>Continues with the remaining work.</summary>
-    /// <param name="maxVersions">Maximum number of versions to change. The method subtracts the work that it has done from this value.</param>
+    /// <param name="maxVersions">Maximum number of versions to change. On return, this argument has been reduced by the amount of work done.</param>
     /// <returns>True if no work is left.</returns>
     internal bool Continue(ref int maxVersions)
     {

@@ -5,7 +5,8 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Raises the store's revision and compacts all history, so that revisions from another store cannot be mistaken for this store's revisions. Builds
 /// from before <see cref="RulesVersion.V2"/> cannot read this command.</summary>
-/// <param name="Revision">From 1 to <see cref="MaxRevision"/>. If the store is already past this revision, the command only compacts.</param>
+/// <param name="Revision">From 1 to <see cref="MaxRevision"/>. If the store's revision is already higher, the command keeps that revision and only compacts
+/// history.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 21, format 1, flags 0, 0

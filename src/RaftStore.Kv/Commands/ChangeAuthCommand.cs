@@ -4,8 +4,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Changes users, roles and tokens atomically. The command is a compare-and-swap on the revision of <see cref="Tables.AuthView"/>. If the auth table's
-/// revision has changed, the command fails and the proposer must retry.</summary>
+/// <summary>Changes users, roles and tokens atomically. The command is a compare-and-swap on the revision of <see cref="Tables.AuthView"/>. If the auth table
+/// is no longer at the expected revision, the command fails and the proposer must retry.</summary>
 /// <param name="Revision">The expected revision.</param>
 /// <param name="IsEnabled">Whether authentication is on after the change.</param>
 /// <remarks>
@@ -119,7 +119,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
         if (entry.State.Rules >= RulesVersion.V4 && entry.State.Auth.Current.IsEnabled && !IsEnabled)
         {
-            // As in etcd, turning authentication off ends all logins, because anyone can then change the logged-in users' accounts.
+            // As in etcd, turning authentication off ends all logins, because anyone can modify any account while authentication is off.
             entry.State.Tables.Get<LoginTable>().Clear();
         }
 

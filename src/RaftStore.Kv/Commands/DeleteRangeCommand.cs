@@ -108,7 +108,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         KeyRange range = Range;
         long count = state.Versions.Count(range, ChangeId.Latest);
 
-        // A transaction checks the sizes of its ranges before it starts, so skip the check here. Checking the size again could fail the transaction midway,
+        // Skip the range size check inside a transaction, which has already checked all its ranges. Checking the size again could fail the transaction midway,
         // because earlier puts may have added keys to the range.
         if (!entry.HasCheckedQuota && count > state.Limits.MaxRangeKeys)
         {

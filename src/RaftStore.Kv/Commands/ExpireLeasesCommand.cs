@@ -7,8 +7,9 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Revokes expired leases and deletes their keys in one revision. Also evicts old idempotency results. Only the leader proposes this
 /// command.</summary>
-/// <param name="Term">The leader's term. The first command of each term expires nothing. A new leader must first extend all leases, because clients could not
-/// renew them while there was no leader. The term also stops a deposed leader from expiring leases after a process pause.</param>
+/// <param name="Term">The leader's term. In each term, the first of these commands extends all leases instead of expiring any. A new leader must extend the
+/// leases because clients could not renew them while there was no leader. Including the term in the command also prevents a deposed leader from expiring leases
+/// when it wakes from a process pause.</param>
 /// <param name="Work">Stop after about this many leases and keys; from 1 to <see cref="MaxWork"/>.</param>
 /// <remarks>
 /// <code>
@@ -83,8 +84,8 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         int done = 0;
         while (done < work && state.Leases.TryFindExpired(state.ClusterTimeMs, out KvLease? ended))
         {
-            // Do not count requeued leases as work. A node that has loaded a snapshot requeues fewer leases than other nodes, so counting requeued leases would
-            // make the nodes diverge.
+            // Moving a lease within the expiry queue does not count as work. Counting these moves would make the nodes diverge, because a node that has loaded
+            // a snapshot makes fewer of them.
             if (ended is not null)
             {
                 done += 1 + ended.KeySet.Count;

@@ -20,8 +20,8 @@ internal interface ICommand<TSelf>
     /// <summary>True if the command can be an operation of a transaction.</summary>
     static virtual bool IsOperation => false;
 
-    /// <summary>The nesting level of a wrapper command; 0 if this command cannot wrap another. An outer command must have a higher level than the command that
-    /// it wraps.</summary>
+    /// <summary>The nesting level of a wrapper command; 0 if this command cannot wrap another. A wrapper command can wrap only commands with a lower nesting
+    /// level.</summary>
     static virtual int Layer => 0;
 
     /// <summary>True if clients may send the command. False for commands that only the leader proposes, and for commands that occur only inside a
@@ -33,11 +33,12 @@ internal interface ICommand<TSelf>
     /// <returns>The error, or null.</returns>
     static abstract string? Read(ReadOnlySpan<byte> bytes, out TSelf command);
 
-    /// <summary>Returns the same error as <see cref="Read"/>. A command overrides this method if it has a cheaper check.</summary>
+    /// <summary>Returns the same error as <see cref="Read"/>. Override this method if the command can be validated more cheaply than by decoding it.</summary>
     static virtual string? Check(ReadOnlySpan<byte> bytes) => TSelf.Read(bytes, out _);
 
-    /// <summary>Whether a caller may send the command. The check covers all data in the result, and both branches of a transaction.</summary>
-    /// <param name="permissions">The caller's permissions. This method is skipped for an unrestricted caller.</param>
+    /// <summary>Whether a caller may send the command. The caller needs permission for all data that the command returns, and for both branches of a
+    /// transaction.</summary>
+    /// <param name="permissions">The caller's permissions. This method is not called if the caller has all permissions.</param>
     /// <param name="state">The state to be changed. Pass null before the command is proposed, to skip the checks that depend on the state.</param>
     bool IsAllowed(AccountPermissions permissions, KvState? state);
 

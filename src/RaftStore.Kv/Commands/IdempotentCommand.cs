@@ -5,8 +5,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Executes another command at most once. If the same account has used this idempotency key within <see cref="RememberedMs"/>, the stored result is
-/// returned instead. A client can therefore safely retry a write whose outcome is unknown.</summary>
+/// <summary>Executes another command at most once. If the same account has used this idempotency key within <see cref="RememberedMs"/>, the store returns the
+/// earlier result and executes nothing. A client can therefore safely retry a write whose outcome is unknown.</summary>
 /// <remarks>
 /// <code>
 ///  0  kind 16, format 1, flags (1: a sequence number follows the key), 0
@@ -52,8 +52,8 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     public static bool IsKey(string text) => IdempotencyKey.IsValid(text);
 
     /// <summary>Wraps an encoded command with an idempotency key.</summary>
-    /// <param name="acknowledged">The sequence number up to which the client has received its session's results; 0 for none. The value must be below the
-    /// write's own sequence number, which is part of <paramref name="key"/>.</param>
+    /// <param name="acknowledged">The client has received the results of all its session's writes up to this sequence number; 0 for none. The acknowledged
+    /// number must be lower than the sequence number in <paramref name="key"/>.</param>
     public static ReadOnlyMemory<byte> Encode(string key, ReadOnlySpan<byte> command, long acknowledged = 0)
     {
         byte[] idempotent = [.. new byte[HeaderBytes], .. Encoding.ASCII.GetBytes(key), .. new byte[acknowledged > 0 ? sizeof(long) : 0], .. command];
@@ -96,7 +96,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         IdempotencyRecord? found = state.Results.Find(key, forgottenMs);
         if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)
         {
-            // This command is a retry of a write from before rules version 2, when all results were stored under account 0.
+            // The client is retrying a write that first ran under rules version 1, which stored all results under account 0.
             found = old;
         }
 

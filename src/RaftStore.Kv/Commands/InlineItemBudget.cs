@@ -3,22 +3,23 @@ using RaftStore.Kv.Mvcc;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Limits how many items of a range a command's result may contain. Results must stay small, because every node computes them and may forward or store
-/// them. If a range exceeds the budget, the result holds only the query (<see cref="KvResult.Deferred"/>). The node that responds to the client then runs the
-/// query on its own history.</summary>
+/// them. If a range exceeds the budget, the result holds only the query (<see cref="KvResult.Deferred"/>). The node that responds to the client runs the
+/// deferred query against its own store.</summary>
 /// <param name="Keys">Maximum number of live keys to scan.</param>
 /// <param name="Bytes">How many bytes the items may take in the result.</param>
 internal record struct InlineItemBudget(long Keys, long Bytes)
 {
-    /// <summary>The default budget. A read within this budget takes under a millisecond. The items also take little memory while the response is
-    /// queued.</summary>
+    /// <summary>The default budget. A read that fits the default budget takes under a millisecond, and its response needs little memory while it waits to be
+    /// sent.</summary>
     internal static readonly InlineItemBudget Default = new(1000, 64 << 10);
 
-    /// <summary>The budget before rules version 3. Rules versions 1 and 2 reject a range that is too large, instead of deferring the read.</summary>
+    /// <summary>The unlimited budget, which applies before rules version 3. Rules versions 1 and 2 reject a range that is too large, instead of deferring the
+    /// read.</summary>
     internal static readonly InlineItemBudget Unlimited = new(long.MaxValue, long.MaxValue);
 
     /// <summary>Reads a range and charges its cost to the budget. The decision to defer a read depends only on the replicated state.</summary>
     /// <param name="asOf">The present state.</param>
-    /// <param name="last">The latest change so far. If a read of the current state is deferred, the read will not see any later change.</param>
+    /// <param name="last">The latest change so far. A deferred read of the current state sees the store as it was right after this change.</param>
     /// <returns>The result; see <see cref="ReadRangeCommand"/> for its fields.</returns>
     internal KvResult Read(VersionStore store, in RangeQuery query, ChangeId asOf, ChangeId last)
     {
@@ -26,7 +27,7 @@ internal record struct InlineItemBudget(long Keys, long Bytes)
         RangeCursor cursor = new(store, query, asOf);
         bool isUnlimited = this == Unlimited;
 
-        // The cost of reading an older revision is not known in advance.
+        // Assume the worst for a read at an older revision, because its cost is not known in advance.
         long count = query.Revision == 0 || isUnlimited ? cursor.Count() : long.MaxValue;
         bool isInOrder = query is { Order: RangeSortOrder.Key, Created: (0, 0), Modified: (0, 0), Revision: 0 };
         long keys = isInOrder && query.CountOnly ? 0 : isInOrder && query.Limit > 0 ? Math.Min(count, query.Limit + 1L) : count;

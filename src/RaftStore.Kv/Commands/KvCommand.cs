@@ -7,7 +7,7 @@ namespace RaftStore.Kv.Commands;
 /// <see cref="DeleteCommand"/>.</summary>
 public static class KvCommand
 {
-    /// <summary>True if a key can have this many bytes. The cluster's settings may impose a lower limit.</summary>
+    /// <summary>True if a key can have this many bytes. The cluster's settings may limit the key length further.</summary>
     public static bool IsKeyLength(int bytes) => bytes is > 0 and <= HardLimits.MaxKeyBytes;
 
     /// <summary>Validates a command.</summary>
@@ -20,8 +20,9 @@ public static class KvCommand
     public static string? CheckRequest(ReadOnlySpan<byte> command) =>
         Check(command) ?? (CommandList.Find(command)!.IsRequest ? null : FormattableString.Invariant($"command kind {command[0]} cannot come from a client"));
 
-    /// <summary>The minimum rules version for proposing a command. Builds older than that version cannot read the command or its result.</summary>
-    /// <param name="command">A command that has passed <see cref="Check"/>, and contains no other command.</param>
+    /// <summary>The minimum rules version for proposing a command. A build that does not support the returned version cannot decode the command or its
+    /// result.</summary>
+    /// <param name="command">An encoded command that has passed <see cref="Check"/> and is not a wrapper command.</param>
     public static RulesVersion RulesFor(ReadOnlySpan<byte> command) => command[0] == SetQuotaCommand.Kind ? RulesVersion.V5
         : (CommandLayout.TryRead(command, out TransactionCommand transaction) && transaction.NeedsV4)
         || (CommandLayout.TryRead(command, out DeleteRangeCommand delete) && Math.Max(delete.Start.Length, delete.End.Length) > HardLimits.MaxKeyBytesBeforeV4)

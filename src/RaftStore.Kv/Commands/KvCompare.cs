@@ -14,7 +14,7 @@ public enum KvCompareTarget : byte
     /// <summary>The revision of the key's last change.</summary>
     ModRevision = 2,
 
-    /// <summary>The key's value, in byte order. A value comparison always fails for a missing key.</summary>
+    /// <summary>Compares the key's value, byte by byte. A value comparison always fails for a missing key.</summary>
     Value = 3,
 
     /// <summary>The id of the key's lease; 0 for none.</summary>

@@ -49,11 +49,11 @@ public readonly record struct LeaseBinding
     internal bool IsMove(KeyLookupResult was) => Kind == LeaseBindingKind.Existing && was.Live?.Stamp.Lease != Number;
 
     /// <summary>Whether the caller may attach a key to this lease. The caller must be allowed to renew the lease. Renewal needs write access to all attached
-    /// keys. Without this check, anyone could block renewal by attaching a key that the lease's holder cannot write.</summary>
+    /// keys. If anyone could attach keys, an attacker could block a lease's renewal by attaching a key that the holder may not write.</summary>
     internal bool IsAllowed(AccountPermissions permissions, KvState state) =>
         Kind != LeaseBindingKind.Existing || state.MayControlLease(Number, permissions);
 
-    /// <summary>Whether the key can have this lease.</summary>
+    /// <summary>Checks whether the put's key can be attached to the requested lease.</summary>
     /// <returns><see cref="KvStatus.Done"/> if the put is allowed; otherwise the reason to refuse it.</returns>
     internal KvStatus Check(KvState state, KeyLookupResult was)
     {
@@ -70,8 +70,8 @@ public readonly record struct LeaseBinding
         };
     }
 
-    /// <summary>How many leases the put adds to the account: 0 or 1. The count is 0 if the put creates no lease, or if it replaces a single-key lease of the
-    /// same account.</summary>
+    /// <summary>How many leases the put adds to the account: 0 or 1. A new lease is not counted if it replaces one of the account's own single-key
+    /// leases.</summary>
     /// <param name="leases">All leases.</param>
     /// <param name="account">The account that puts the key.</param>
     /// <param name="was">The key's state before the put.</param>

@@ -7,7 +7,8 @@ namespace RaftStore.Kv.Commands;
 /// <summary>Cancels a request's claim on a lock, unless a later request has taken over the claim.</summary>
 /// <param name="Lease">The claim's lease.</param>
 /// <param name="Ticket">The id of the request to cancel; see <see cref="AcquireLockCommand"/>.</param>
-/// <param name="Releases">True to end the claim even if it now holds the lock. Pass true when no client has received the fencing token.</param>
+/// <param name="Releases">True to end the claim even if it now holds the lock. Releasing the lock is appropriate when its fencing token never reached a
+/// client.</param>
 /// <remarks>If the claim holds the lock and is not released, the result reuses <see cref="KvResult.Version"/> for the fencing token.
 /// <code>
 ///  0  kind 13, format 1, flags 0, 0
@@ -62,7 +63,8 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Rel
             return entry.Unchanged(KvStatus.Done) with { Version = claim.Token };
         }
 
-        // This command bypasses the client's permissions, so it must not delete keys. If the lease has keys, end only the claim and keep the lease.
+        // This command bypasses the client's permissions, so it must not delete keys. If keys are attached to the claim's lease, end the claim but do not
+        // revoke the lease.
         KvLease lease = state.Leases.Find(Lease)!;
         if (state.Rules >= RulesVersion.V2 && lease.KeySet.Count > 0)
         {

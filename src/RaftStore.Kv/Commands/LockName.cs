@@ -8,7 +8,7 @@ internal static class LockName
 {
     /// <summary>Reads the lock name that follows a command's header. The name's length is at offset 4.</summary>
     /// <param name="rest">What follows the name.</param>
-    /// <returns>False if there is no valid name.</returns>
+    /// <returns>False if the command does not contain a valid lock name.</returns>
     internal static bool TryRead(ReadOnlySpan<byte> command, int headerBytes, out string name, out ReadOnlySpan<byte> rest)
     {
         name = "";

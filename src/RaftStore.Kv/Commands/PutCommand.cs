@@ -62,7 +62,8 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <summary>The number of bytes that the put adds to the store.</summary>
     internal int StoredBytes(KeyLookupResult was) => Key.Length + ValueFor(was).Length + (Lease.IsNew ? LeasesView.StoredBytesEach : 0);
 
-    /// <summary>The approximate increase in <see cref="KvState.LiveBytes"/> (rules version 3 and later). A lease holds a second copy of its keys.</summary>
+    /// <summary>The approximate increase in <see cref="KvState.LiveBytes"/> (rules version 3 and later). A key counts twice if it has a lease, because the
+    /// lease stores its own copy of the key.</summary>
     internal int GrowthBytes(KeyLookupResult was) => StoredBytes(was) - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
         + (Lease.Kind is LeaseBindingKind.New or LeaseBindingKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0 ? Key.Length : 0);
 

@@ -5,8 +5,8 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Reads a range inside a transaction. The read sees the transaction's earlier writes, unless it asks for an older revision.</summary>
 /// <remarks>The result has one part per item. A read reuses the result's <c>Deleted</c> field for the number of keys in the range. The <c>Version</c> field is
-/// reused as a flag: 1 means that the query's limit left out some items. A deferred read sets only <see cref="KvResult.Deferred"/>. See
-/// <see cref="RangeQueryCodec"/> for the encoding.</remarks>
+/// reused as a flag: 1 means that the query's limit left out some items. If the read is deferred, the result holds the query in <see cref="KvResult.Deferred"/>
+/// instead of the items and the count. See <see cref="RangeQueryCodec"/> for the encoding.</remarks>
 internal readonly ref struct ReadRangeCommand : ICommand<ReadRangeCommand>
 {
     private ReadRangeCommand(RangeQuery query) => Query = query;

@@ -61,7 +61,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
     }
 
     /// <summary>Removes a lease, deletes its keys in byte order, and passes its lock to the next claim. Yields after each key.</summary>
-    /// <param name="hasExpired">True if the lease expired. Watch events report the expiry.</param>
+    /// <param name="hasExpired">True if the lease expired, so that watch events report its keys as expired.</param>
     internal static IEnumerator End(AppliedEntry entry, KvLease lease, bool hasExpired)
     {
         KvState state = entry.State;

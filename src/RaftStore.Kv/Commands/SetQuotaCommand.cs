@@ -46,7 +46,8 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
         return Limits.IsValid ? command : throw new ArgumentException("The quota's prefix is too long, or a limit is out of range.");
     }
 
-    /// <summary>Sets or removes the quota lazily, one step per yield. For a new quota, each step measures a few of the prefix's keys.</summary>
+    /// <summary>Sets or removes the quota lazily, one step per yield. A new quota's initial usage is computed by scanning the prefix, a few keys per
+    /// step.</summary>
     internal IEnumerable Execute(KvState state)
     {
         PrefixQuota? existing = state.Quotas.Find(Prefix.Span);

@@ -76,7 +76,7 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
 
     static string? ICommand<SettingsCommand>.Read(ReadOnlySpan<byte> bytes, out SettingsCommand command) => Read(bytes, out command);
 
-    /// <remarks>Automatic settings need no permission: only the leader changes them, and no client API exposes them for writing.</remarks>
+    /// <remarks>Changing a leader-maintained setting needs no permission, because no client API can write such a setting.</remarks>
     bool ICommand<SettingsCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings)
         || (Changes.Length == ChangeBytes && KvSetting.Find(ReadChange(Changes).Id)!.IsAutomatic);
 

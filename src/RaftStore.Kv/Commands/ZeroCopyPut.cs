@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Commands;
 
-/// <summary>A put that is encoded without copying its value. The value's buffer reserves space in front of the value, and encoding writes the rest of the
-/// command there.</summary>
+/// <summary>A put that is encoded without copying its value. The caller leaves free space in front of the value, and the command's header and key are written
+/// into that space.</summary>
 /// <remarks>The encoded bytes are those of an ordinary <see cref="PutCommand"/>.</remarks>
 public readonly ref struct ZeroCopyPut : IKvCommand
 {

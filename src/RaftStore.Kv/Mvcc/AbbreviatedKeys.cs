@@ -15,8 +15,8 @@ internal struct AbbreviatedKeys()
     /// <summary>True if all keys share at least two more bytes than the stored common prefix has.</summary>
     internal readonly bool IsPrefixTooShort => (_heads[0] ^ _heads[_count - 1]) <= ushort.MaxValue;
 
-    /// <summary>Returns the range of entries whose full keys must be compared with the given key. Entries before the returned range are smaller than the key,
-    /// and entries after the range are larger.</summary>
+    /// <summary>Narrows the search for a key to a range of entries, which the caller must then compare by their full keys. Entries before the returned range
+    /// are smaller than the key, and entries after the range are larger.</summary>
     internal readonly (int Start, int End) Narrow(ReadOnlySpan<byte> key)
     {
         if (!key.StartsWith(_prefix))
@@ -32,7 +32,8 @@ internal struct AbbreviatedKeys()
 
     internal readonly void PrefetchPrefix() => NativeSegment.Prefetch(_prefix, 1);
 
-    /// <summary>Quickly checks whether the key at this position may equal the given key. The check can give false positives, but no false negatives.</summary>
+    /// <summary>Quickly checks whether the key at this position may equal the given key. If this method returns true, the caller must still compare the full
+    /// keys.</summary>
     internal readonly bool MayEqual(int position, ReadOnlySpan<byte> key) => key.Length >= _prefix.Length && _heads[position] == HeadOf(key);
 
     /// <summary>Clears the entries, and sets the prefix to the common prefix of <paramref name="first"/> and <paramref name="last"/>.</summary>
@@ -42,7 +43,7 @@ internal struct AbbreviatedKeys()
         (_prefix, _count) = (prefix.SequenceEqual(_prefix) ? _prefix : prefix.ToArray(), 0);
     }
 
-    /// <summary>Adds an entry. Returns false if the key does not start with the common prefix.</summary>
+    /// <summary>Adds an entry. Returns false if the new key does not start with the prefix that the node's keys share.</summary>
     internal bool TryInsert(int position, ReadOnlySpan<byte> key)
     {
         if (!key.StartsWith(_prefix))

@@ -12,7 +12,7 @@ internal sealed class EventLog
     /// <summary>The position of the oldest event.</summary>
     internal long Start { get; private set; }
 
-    /// <summary>The position of the next event.</summary>
+    /// <summary>The position at which the next event will be appended.</summary>
     internal long End { get; private set; }
 
     /// <summary>The memory of the chunks, in bytes.</summary>

@@ -35,7 +35,7 @@ internal abstract class IndexNode
     /// <summary>Maximum number of slots in a leaf, or of children in an inner node.</summary>
     internal const int Capacity = 128;
 
-    /// <summary>The approximate size of the start of a node object, which holds the base class's fields, in bytes.</summary>
+    /// <summary>The approximate number of bytes that this base class's fields take at the start of a node object.</summary>
     internal const int HeadBytes = (Capacity * sizeof(uint)) + 96;
 
     private AbbreviatedKeys _heads = new();
@@ -107,7 +107,7 @@ internal sealed class LeafNode : IndexNode
         return live;
     }
 
-    /// <summary>Removes slots at a position, and inserts the added slots there.</summary>
+    /// <summary>Replaces <paramref name="removed"/> slots, starting at <paramref name="position"/>, with the slots in <paramref name="added"/>.</summary>
     internal void Splice(int position, int removed, params ReadOnlySpan<IndexSlot> added)
     {
         Span<IndexSlot> all = _slots;
@@ -123,7 +123,8 @@ internal sealed class LeafNode : IndexNode
     }
 }
 
-/// <summary>A node above the leaves. Versions in child i are below separator i. Versions in child i + 1 are at or above separator i.</summary>
+/// <summary>A node above the leaves. All versions in <c>Children[i]</c> sort before <c>Separators[i]</c>. All versions in <c>Children[i + 1]</c> sort at or
+/// after <c>Separators[i]</c>.</summary>
 internal sealed class InnerNode : IndexNode
 {
     internal override int Count => Children.Count;
@@ -141,7 +142,7 @@ internal sealed class InnerNode : IndexNode
         NativeSegment.Prefetch(Separators, 1);
     }
 
-    /// <summary>The position of a child, found without reading any child.</summary>
+    /// <summary>Finds a child's position by comparing references, so that no child node's memory is read.</summary>
     internal int PositionOf(IndexNode child)
     {
         int position = 0;
@@ -153,7 +154,7 @@ internal sealed class InnerNode : IndexNode
         return position;
     }
 
-    /// <summary>Also makes this node the parent of its children.</summary>
+    /// <summary>Recomputes the counts, and sets each child's parent to this node.</summary>
     internal override void Recount()
     {
         (Versions, LiveKeys) = (0, 0);
@@ -178,7 +179,7 @@ internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
 
     internal IndexSlot Slot => Leaf.Slots[Position];
 
-    /// <summary>The position after this slot. The position after a leaf's last slot is the start of the next leaf, if there is one.</summary>
+    /// <summary>The cursor for the next slot. The position after a leaf's last slot is the start of the next leaf, if there is one.</summary>
     internal IndexCursor Next => new IndexCursor(Leaf, Position + 1).Normalized;
 
     /// <summary>The slot before this position; null at the start of the index.</summary>

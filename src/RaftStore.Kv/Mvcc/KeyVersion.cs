@@ -2,7 +2,7 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>The position of a change in history, like etcd's main and sub revision. A read "as of" a change sees all changes up to that one.</summary>
+/// <summary>The position of a change in history, like etcd's main and sub revision. A read "as of" a change id sees that change and all earlier ones.</summary>
 /// <param name="Revision">The revision that made the change.</param>
 /// <param name="Ordinal">The change's number within its revision, from 0. Before rules version 3, the ordinal is always 0 and changes are ordered by
 /// key.</param>
@@ -25,7 +25,7 @@ internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparab
 /// <param name="ModRevision">The revision that created this version.</param>
 /// <param name="Version">The number of writes to the key since its creation; 0 marks a tombstone.</param>
 /// <param name="Lease">The key's lease; 0 for none. In a tombstone: the lease whose expiry deleted the key.</param>
-/// <param name="ClusterTimeMs">Cluster time of the entry that created this version. Used to compute the age of history.</param>
+/// <param name="ClusterTimeMs">Cluster time of the entry that created this version. Compaction uses this time to tell how old a revision is.</param>
 /// <param name="Ordinal">See <see cref="ChangeId"/>.</param>
 internal readonly record struct VersionMetadata(long CreateRevision, long ModRevision, long Version, long Lease, long ClusterTimeMs, int Ordinal = 0)
 {
@@ -126,7 +126,7 @@ internal readonly struct KeyVersion
         return keyBytes > 0 ? record.Slice(record[3], keyBytes) : KeyAt(arena, BinaryPrimitives.ReadInt64LittleEndian(record[^sizeof(long)..]));
     }
 
-    /// <summary>A view of the version without a copy, for visitors.</summary>
+    /// <summary>Returns the version as a <see cref="KvItemSpan"/>, without copying its key or value.</summary>
     internal KvItemSpan AsSpan()
     {
         ReadOnlySpan<byte> record = _arena[Address];

@@ -74,7 +74,8 @@ public readonly ref struct KvItemSpan
         }
     }
 
-    /// <summary>Compares the value with other bytes, in byte order. The cost depends only on the length of the shorter operand.</summary>
+    /// <summary>Compares the value with other bytes, in byte order. The comparison's cost depends only on the length of the shorter of the two
+    /// values.</summary>
     internal int CompareValueTo(ReadOnlySpan<byte> other) =>
         _isCompressed ? ValueCompression.Compare(_stored[_keyBytes..], other) : _stored[_keyBytes..].SequenceCompareTo(other);
 

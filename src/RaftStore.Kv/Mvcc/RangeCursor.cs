@@ -15,7 +15,7 @@ public sealed class RangeCursor
     private int _taken;
 
     /// <param name="asOf">The point in history to read at, unless the query specifies a revision.</param>
-    /// <param name="onProgress">A callback that runs before each batch of keys. The apply thread passes null.</param>
+    /// <param name="onProgress">A callback that runs before each batch of keys. Reads on the apply thread use no callback.</param>
     internal RangeCursor(VersionStore store, RangeQuery query, ChangeId asOf, Action? onProgress = null)
     {
         (_store, Query, _onProgress) = (store, query, onProgress);
@@ -29,7 +29,7 @@ public sealed class RangeCursor
     /// <summary>True if <see cref="RangeQuery.Limit"/> left out items. This flag is valid only after the last item has been read.</summary>
     public bool More { get; private set; }
 
-    /// <summary>Keys to leave out; null for none.</summary>
+    /// <summary>The key ranges that the cursor skips; null to skip nothing.</summary>
     internal RangeSet? Except { get; init; }
 
     private bool IsSorted => Query.Order != RangeSortOrder.Key && !Query.CountOnly;
@@ -153,7 +153,8 @@ public sealed class RangeCursor
 
     private KvItemSpan ToSort(in KvItemSpan item) => Query.KeysOnly && Query.Order != RangeSortOrder.Value ? item.WithoutValue() : item;
 
-    /// <summary>Returns the first limit + 1 items in the query's order. The extra item shows that the result is truncated.</summary>
+    /// <summary>Returns the first items in the query's order. One item more than the query's limit is returned, so that the caller can detect a truncated
+    /// result.</summary>
     private List<(byte[], int, VersionMetadata)> Sort()
     {
         List<(byte[], int, VersionMetadata)> items = [];

@@ -7,7 +7,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
     /// <summary>Scanning this many keys takes about as long as writing one version.</summary>
     internal const int KeysPerStep = 32;
 
-    /// <summary>A batch also ends after this many bytes of keys and values.</summary>
+    /// <summary>A batch ends early once it has visited this many bytes of keys and values.</summary>
     private const int BatchBytes = 256 << 10;
 
     private IndexCursor _position;
@@ -22,7 +22,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
 
     /// <summary>Passes the next few keys to a visitor, under the read lock.</summary>
     /// <param name="maxKeys">Maximum number of keys to examine, including keys that are skipped because they did not exist at the scanned revision.</param>
-    /// <returns>False if the visitor returned false for a key. The next call passes the same key to the visitor again.</returns>
+    /// <returns>False if the visitor returned false for a key. The next call starts again with the key that the visitor declined.</returns>
     /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
     internal bool VisitBatch(ItemVisitor visitor, int maxKeys = VersionStore.ReadBatch)
     {
@@ -40,7 +40,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
                 break;
             }
 
-            // If a subtree has no live version at this point in history, skip to its last key in one step.
+            // If a subtree has no live keys at the scanned revision, jump straight to the far end of the subtree.
             for (IndexNode? node = at.Leaf; node?.IsEmptyAsOf(asOf) == true; node = node.Parent)
             {
                 LeafNode edge = node.Edge(isFirst: isReverse);

@@ -26,7 +26,7 @@ internal static class ValueCompression
     internal static int LengthOf(ReadOnlySpan<byte> compressed) => BinaryPrimitives.ReadInt32LittleEndian(compressed);
 
     /// <summary>Writes the uncompressed value to the start of a buffer.</summary>
-    /// <exception cref="KvInvariantException">The compressed form is damaged.</exception>
+    /// <exception cref="KvInvariantException">The compressed value is corrupt.</exception>
     internal static void Decompress(ReadOnlySpan<byte> compressed, Span<byte> target)
     {
         int length = LengthOf(compressed);
@@ -35,7 +35,7 @@ internal static class ValueCompression
 
     /// <summary>Compares the uncompressed value with other bytes, in byte order. Decompression stops at the length of <paramref name="other"/>. Full
     /// decompression would be too slow, because a small transaction can compare every value in the store many times.</summary>
-    /// <exception cref="KvInvariantException">The compressed form is damaged.</exception>
+    /// <exception cref="KvInvariantException">The compressed value is corrupt.</exception>
     internal static int Compare(ReadOnlySpan<byte> compressed, ReadOnlySpan<byte> other)
     {
         if (other.IsEmpty)

@@ -86,8 +86,8 @@ internal sealed class VersionIndex(Arena arena)
         return new IndexCursor(leaf, low);
     }
 
-    /// <summary>A faster <see cref="Seek"/> for a target that is at or shortly after <paramref name="from"/>. The cursor <paramref name="from"/> must point at
-    /// a slot, or at the end of the whole index. The returned cursor also points at a slot, or at the end of the index.</summary>
+    /// <summary>A faster <see cref="Seek"/> for a target that is at or shortly after <paramref name="from"/>. Both the starting cursor and the returned cursor
+    /// must point at a slot, or at the end of the whole index.</summary>
     internal IndexCursor SeekFrom(IndexCursor from, ReadOnlySpan<byte> key, ChangeId id)
     {
         for (int i = 0; i < NearSlots; i++, from = from.Next)

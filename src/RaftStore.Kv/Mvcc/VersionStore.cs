@@ -5,7 +5,7 @@ namespace RaftStore.Kv.Mvcc;
 
 /// <summary>A key's newest version, and the position for its next version. The result is valid until the store changes.</summary>
 /// <param name="After">The position after the key's versions.</param>
-/// <param name="Newest">A tombstone if the key was deleted but not yet reclaimed; null if the store has no version of the key.</param>
+/// <param name="Newest">The key's newest version in memory, which may be a tombstone; null if there is none.</param>
 internal readonly record struct KeyLookupResult(IndexCursor After, KeyVersion? Newest)
 {
     /// <summary>True if the key exists.</summary>
@@ -28,7 +28,7 @@ internal sealed class VersionStore : IDisposable
 
     private readonly Arena _arena;
 
-    // The events from this position on are about to be sorted.
+    // The position of the first event that EndUnsorted will have to sort.
     private long _unsortedFrom = long.MaxValue;
 
     /// <param name="segmentBytes">Tests choose small segments, so that records move often.</param>
@@ -50,7 +50,8 @@ internal sealed class VersionStore : IDisposable
     /// <summary>The approximate resident memory, in bytes.</summary>
     internal long MemoryBytes => _arena.UsedBytes + Index.MemoryBytes + Events.MemoryBytes;
 
-    /// <summary>The part of <c>MemoryBytes</c> that is free space in partly used segments. The value is exact only on the apply thread.</summary>
+    /// <summary>The part of <c>MemoryBytes</c> that is free space in partly used segments. Threads other than the apply thread may read an inexact
+    /// value.</summary>
     internal long FreedBytes => Math.Max(0, _arena.UsedBytes - _arena.LiveBytes);
 
     /// <summary>The version at an address.</summary>
@@ -75,11 +76,11 @@ internal sealed class VersionStore : IDisposable
 
     /// <summary>Looks up a key before a write.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="likelyLeaf">The leaf that probably holds the key. Any B+tree node is safe to pass, even a removed one; see
+    /// <param name="likelyLeaf">The leaf that probably holds the key. The hint may be any B+tree node, even one that has been removed from the tree; see
     /// <see cref="VersionIndex.FindLeaves"/>.</param>
     internal KeyLookupResult Find(ReadOnlySpan<byte> key, IndexNode? likelyLeaf = null)
     {
-        // The caller's guess may be wrong. Use likelyLeaf only if the key falls between two of its slots, which proves that the key belongs there.
+        // The likelyLeaf hint may be wrong. Trust the hint only if the key sorts between two slots of that leaf.
         IndexCursor after = likelyLeaf is LeafNode { Count: > 1 } leaf && Index.SeekIn(leaf, key, ChangeId.Latest) is { Position: > 0, HasSlot: true } inside
             ? inside : Index.Seek(key, ChangeId.Latest);
         return new KeyLookupResult(after, VersionBefore(after, key));
@@ -94,8 +95,8 @@ internal sealed class VersionStore : IDisposable
 
     /// <summary>Adds a key's next version.</summary>
     /// <param name="was">The result of <c>Find</c> for the key.</param>
-    /// <param name="stamp">The new version's metadata, whose change id must be after that of the key's newest version. For a tombstone, the key must exist, and
-    /// key and value are ignored.</param>
+    /// <param name="stamp">The new version's metadata, whose change id must be after that of the key's newest version. To append a tombstone, the key must
+    /// currently exist. A tombstone ignores the <paramref name="key"/> and <paramref name="value"/> arguments.</param>
     /// <param name="isEvent">True to add the version to the event log. Pass false for a snapshot's versions that were written at or before the dropped
     /// revision.</param>
     internal KeyVersion Append(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp, bool isEvent = true)
@@ -119,8 +120,8 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>The position of the first event after the given change.</summary>
-    /// <param name="key">Breaks ties between events with the same <paramref name="id"/>: the search stops at the first event with a greater key. If this
-    /// argument is empty, the search skips all events with the given id.</param>
+    /// <param name="key">Among events with the same <paramref name="id"/>, the search returns the first whose key is greater than this key. Pass an empty key
+    /// to skip all events with the given id.</param>
     internal long FindEventAfter(ChangeId id, ReadOnlySpan<byte> key = default)
     {
         long low = Events.Start;
@@ -136,8 +137,8 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>Counts the keys in a range at the given point in history. This method takes the read lock itself.</summary>
-    /// <remarks>The method reads the current key count from the index, then subtracts the net effect of all later events. If the later events outnumber the
-    /// versions in the range, the method scans the range instead.</remarks>
+    /// <remarks>The index gives the range's current key count, which is then corrected for the keys created and deleted since <paramref name="asOf"/>. If there
+    /// are more events since <paramref name="asOf"/> than versions in the range, the range is scanned instead.</remarks>
     internal long Count(in KeyRange range, ChangeId asOf)
     {
         long count, first, position;
@@ -184,10 +185,10 @@ internal sealed class VersionStore : IDisposable
         }
     }
 
-    /// <summary>Allows the following events to be appended in any order. <c>EndUnsorted</c> later sorts the appended events by key.</summary>
+    /// <summary>From this call on, events may be appended in any key order. <c>EndUnsorted</c> later sorts the appended events by key.</summary>
     internal void BeginUnsorted() => _unsortedFrom = Math.Min(_unsortedFrom, Events.End);
 
-    /// <summary>Sorts the events since <see cref="BeginUnsorted"/>, if that was called.</summary>
+    /// <summary>Sorts the events that were appended since <see cref="BeginUnsorted"/>. Does nothing if <see cref="BeginUnsorted"/> was not called.</summary>
     internal void EndUnsorted()
     {
         if (_unsortedFrom < Events.End - 1)
@@ -239,7 +240,7 @@ internal sealed class VersionStore : IDisposable
     /// <summary>True if the event log has an event that is older than the given revision.</summary>
     internal bool HasEventsBefore(long revision) => Events.Start < Events.End && EventAt(Events.Start).ModRevision < revision;
 
-    /// <summary>Removes the oldest event, and frees the version that it replaced. If the event is a tombstone, the tombstone is freed too.</summary>
+    /// <summary>Removes the oldest event, and frees the version that it replaced. If the event is a deletion, its tombstone is freed too.</summary>
     internal void ReclaimOldestEvent()
     {
         KeyVersion oldest = EventAt(Events.Start);
@@ -307,8 +308,8 @@ internal sealed class VersionStore : IDisposable
         _arena.Free(slot.Address);
     }
 
-    /// <summary>Walks the event log backwards from <paramref name="position"/> to <paramref name="first"/>. Returns the number of keys that the visited events
-    /// created in the range, minus the number that they deleted.</summary>
+    /// <summary>Walks the event log backwards from <paramref name="position"/> to <paramref name="first"/>. Returns the net change in the range's key count:
+    /// creations minus deletions.</summary>
     private long CountCreated(in KeyRange range, ref long position, long first)
     {
         long created = 0;

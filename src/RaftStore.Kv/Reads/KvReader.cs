@@ -24,7 +24,7 @@ public readonly ref struct KvChangeSpan
     public KvItemSpan Item { get; }
 
     /// <summary>Looks up the key's item as it was before this change's revision, like etcd's <c>prev_kv</c>. O(log n).</summary>
-    /// <returns>False if this change created the key, or if the key did not exist at the previous revision.</returns>
+    /// <returns>False if there is no previous item: this change created the key, or the key did not exist one revision earlier.</returns>
     public bool TryGetPrevious(out KvItemSpan previous)
     {
         KeyVersion? found = Item.Version == 1 ? null : _store.Find(Item.Key, ChangeId.EndOf(Item.ModRevision - 1));
@@ -54,13 +54,13 @@ public sealed class KvReader : IDisposable
     /// <summary>The state that this reader reads.</summary>
     public KvView View { get; private set; }
 
-    /// <summary>The oldest revision whose changes this reader can list. The value is fixed when the reader is opened.</summary>
+    /// <summary>The oldest revision whose changes this reader can list. This revision does not change while the reader is open.</summary>
     public long FirstChange { get; }
 
     internal ReaderKind Kind { get; }
 
-    /// <summary>The penalty points (strikes) that this reader has received for pinning compacted versions. After too many penalty points,
-    /// <see cref="ReaderRegistry"/> expires the reader.</summary>
+    /// <summary>The penalty points (strikes) that this reader has received for pinning compacted versions. <see cref="ReaderRegistry"/> expires a reader that
+    /// has collected too many penalty points.</summary>
     internal int Strikes { get; set; }
 
     internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
@@ -73,7 +73,7 @@ public sealed class KvReader : IDisposable
     public bool TryGet(ReadOnlySpan<byte> key, long revision, out KvItem item) => TryGet(key, revision, int.MaxValue, out item, out _);
 
     /// <inheritdoc cref="TryGet(ReadOnlySpan{byte}, long, out KvItem)"/>
-    /// <param name="maxValueBytes">A longer value is left out of the item.</param>
+    /// <param name="maxValueBytes">If the key's value is longer than this, the item is returned without its value.</param>
     /// <param name="valueBytes">The value's length, even if the value is left out.</param>
     public bool TryGet(ReadOnlySpan<byte> key, long revision, int maxValueBytes, out KvItem item, out int valueBytes)
     {
@@ -84,8 +84,8 @@ public sealed class KvReader : IDisposable
         return found.Version > 0;
     }
 
-    /// <summary>Returns the revision that deleted a key, if the key no longer exists at <paramref name="revision"/>. To get the key's last value, read at the
-    /// revision before the deletion.</summary>
+    /// <summary>Returns the revision that deleted a key, if the key no longer exists at <paramref name="revision"/>. To get a deleted key's last value, read
+    /// the key at the returned revision minus 1.</summary>
     /// <returns>0 if the key exists at that revision, never existed, or was deleted at or before the compacted revision.</returns>
     public long DeletedRevision(ReadOnlySpan<byte> key, long revision)
     {
@@ -120,7 +120,7 @@ public sealed class KvReader : IDisposable
     }
 
     /// <summary>Passes the changes after a revision to a visitor, in the order in which they were made.</summary>
-    /// <param name="revision">The revision after which to start. The revision must be at least <see cref="FirstChange"/> minus 1, and at most the view's
+    /// <param name="revision">The revision after which to start. The starting revision must be at least <c>FirstChange - 1</c>, and at most the view's
     /// revision.</param>
     /// <returns>False if the visitor stopped.</returns>
     public bool VisitChanges(long revision, ChangeVisitor visitor)
@@ -143,8 +143,8 @@ public sealed class KvReader : IDisposable
         return true;
     }
 
-    /// <summary>Opens another reader of the same view, to be used only for listing changes. The new reader keeps only the changes after
-    /// <paramref name="revision"/> in memory. Changes before <see cref="FirstChange"/> are never kept.</summary>
+    /// <summary>Opens another reader of the same view, to be used only for listing changes. The new reader pins only the changes made after
+    /// <paramref name="revision"/>. The new reader cannot list changes older than this reader's <see cref="FirstChange"/>.</summary>
     public KvReader KeepChangesAfter(long revision) => new(View, Kind, Math.Max(FirstChange, revision + 1));
 
     /// <summary>Every key, ordered by mod revision. The keys are copied and sorted once; the values are read during enumeration.</summary>
@@ -177,8 +177,8 @@ public sealed class KvReader : IDisposable
 
     /// <summary>Writes the snapshot lazily, about 64 KiB per enumeration step, so that the caller can wait for the receiver between steps. Each step yields the
     /// total number of bytes written so far.</summary>
-    /// <exception cref="KvInvariantException">The state in memory does not match its hash, as in <see cref="WriteSnapshot"/>. The exception is thrown before
-    /// the snapshot is complete.</exception>
+    /// <exception cref="KvInvariantException">The state in memory does not match its hash, as in <see cref="WriteSnapshot"/>. A hash mismatch is detected
+    /// before the snapshot is complete.</exception>
     public IEnumerable<long> WriteSnapshotInSteps(IBufferWriter<byte> target) => new SnapshotWriter(Store, View.Summary, target).Steps();
 
     /// <summary>Ends the scope. Thread-safe and idempotent.</summary>

@@ -30,16 +30,16 @@ public sealed class KvView
     /// <summary>True if the store has ever been compacted, even at revision 0.</summary>
     public bool IsCompacted => CompactedRevision > 0 || Table<CompactionView>().Count > 0;
 
-    /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. The value is
-    /// <see cref="CompactedRevision"/> + 1 if the changes made at the compacted revision were discarded. A node discards the compacted revision's changes if
-    /// they overwrote many megabytes. Loading a snapshot also discards the changes of the snapshot's compacted revision.</summary>
+    /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. If the changes made at the compacted
+    /// revision were discarded, watches can start only one revision later. A node discards the changes made at the compacted revision if keeping the values
+    /// that they overwrote would take many megabytes. Loading a snapshot also discards the changes of the snapshot's compacted revision.</summary>
     public long WatchableRevision => Math.Max(CompactedRevision, FirstChange);
 
-    /// <summary>The oldest revision whose changes this view still has. A compaction drops old changes gradually, so the oldest change still in memory may be
-    /// older than <see cref="WatchableRevision"/>.</summary>
+    /// <summary>The oldest revision whose changes are still in memory for this view. This revision may be older than <see cref="WatchableRevision"/>, because
+    /// compacted changes are dropped gradually.</summary>
     public long FirstChange => Summary.DroppedRevision + (HasDroppedRevision ? 0 : 1);
 
-    /// <summary>A running count of key changes. The count is meaningful only when compared with the count in another view of the same store.</summary>
+    /// <summary>A running count of key changes. Only the difference between the change counts of two views of the same store is meaningful.</summary>
     public long ChangeCount { get; }
 
     /// <summary>The last applied entry.</summary>
@@ -64,8 +64,8 @@ public sealed class KvView
     /// <summary>The size of history in bytes, as limited by <see cref="KvLimits.MaxHistoryBytes"/>.</summary>
     public long HistoryBytes { get; }
 
-    /// <summary>True after a write is refused for exceeding the quota. The flag is cleared when space is freed, or when a write that needs space succeeds. Not
-    /// replicated.</summary>
+    /// <summary>True after a write is refused for exceeding the quota. The store stops being full when space is freed, or when a write that needs space
+    /// succeeds. Not replicated.</summary>
     public bool IsFull { get; }
 
     /// <summary>True if readers can still list the changes made at <see cref="StateSummary.DroppedRevision"/>.</summary>
@@ -94,11 +94,11 @@ public sealed class KvView
 
     internal ReaderRegistry Readers { get; }
 
-    /// <summary>The permissions of the view's reader.</summary>
+    /// <summary>The permissions of the caller that reads through this view.</summary>
     internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
-    /// <summary>Opens a read scope on this view. Call this method on the apply thread, or while another reader of the view is open. Without an open reader, the
-    /// apply thread may free the view's versions at any time. Most callers should use <see cref="Store.KvStore.OpenReader"/> instead.</summary>
+    /// <summary>Opens a read scope on this view. Call this method on the apply thread, or while another reader of the view is open. If a view has no open
+    /// reader, the apply thread may free the view's key versions at any time. Most callers should use <see cref="Store.KvStore.OpenReader"/> instead.</summary>
     public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange);
 
     /// <summary>The same view with restricted permissions, which are checked before any key is looked up.</summary>
@@ -112,14 +112,14 @@ public sealed class KvView
     /// <summary>True if this view's permissions allow reading every key of a range.</summary>
     public bool MayRead(KeyRange range) => Permissions.MayRead(range);
 
-    /// <summary>Checks that the view's reader may read a key. Call this before returning key data without a <see cref="KvReader"/>.</summary>
+    /// <summary>Checks that this view's permissions allow reading a key. Call this before returning key data without a <see cref="KvReader"/>.</summary>
     /// <exception cref="AccessDeniedException">The permission is missing.</exception>
     public void Demand(ReadOnlySpan<byte> key) => Demand(Permissions.MayRead(key));
 
     /// <inheritdoc cref="Demand(ReadOnlySpan{byte})"/>
     public void Demand(KeyRange range) => Demand(MayRead(range));
 
-    /// <summary>Checks that the view's reader may read all keys of a lease.</summary>
+    /// <summary>Checks that this view's permissions allow reading all keys of a lease.</summary>
     /// <exception cref="AccessDeniedException">A permission is missing.</exception>
     public void Demand(KvLease lease)
     {

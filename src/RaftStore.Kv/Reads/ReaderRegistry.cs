@@ -3,7 +3,8 @@ namespace RaftStore.Kv.Reads;
 /// <summary>The kind of a <see cref="KvReader"/>. The kind decides how long the reader may pin compacted versions in memory.</summary>
 public enum ReaderKind
 {
-    /// <summary>A client's request. The reader may pin compacted versions until it stalls for a while or memory runs low.</summary>
+    /// <summary>A reader for a client's request. Such a reader may keep compacted versions in memory, but expires if it stalls for a while or if memory runs
+    /// low.</summary>
     Client,
 
     /// <summary>A backup. The reader may pin compacted versions until memory runs low.</summary>
@@ -51,7 +52,7 @@ internal sealed class ReaderRegistry
         FreeIfIdle();
     }
 
-    /// <summary>Returns the oldest revision that an open reader needs, or <paramref name="revision"/> if that is older.</summary>
+    /// <summary>Returns the minimum of <paramref name="revision"/> and the oldest revision that any open reader needs.</summary>
     internal long OldestNeeded(long revision)
     {
         lock (Gate)

@@ -6,8 +6,8 @@ namespace RaftStore.Kv.Snapshots;
 
 /// <summary>Builds a new store from the output of <see cref="Reads.KvReader.WriteSnapshot"/>, or only validates that output. Loading does not affect the node's
 /// current store. Not thread-safe.</summary>
-/// <remarks>The loader reads one part at a time. Each part determines the length of the next part. A snapshot with an oversized key or value is rejected.
-/// Versions arrive in index order, so they are appended without a search.</remarks>
+/// <remarks>The loader reads one part of the snapshot (such as a header or a key) at a time. The parts read so far always tell the loader how long the next
+/// part is. A snapshot with an oversized key or value is rejected. Versions arrive in index order, so they are appended without a search.</remarks>
 public sealed class KvSnapshotLoader
 {
     private const string IfNewer = "If a newer version of RaftStore wrote it, start that version.";
@@ -235,7 +235,8 @@ public sealed class KvSnapshotLoader
     {
         _stamp = SnapshotFormat.ReadVersionHeader(_numbers, out int valueBytes);
 
-        // A version in history must come after the version that it replaced. Only a key's oldest version may be at or below the header's DroppedRevision.
+        // A version that is still in history must be preceded in the snapshot by the version that it replaced. Only a key's oldest version may be at or below
+        // the header's DroppedRevision.
         bool follows = _stamp.ModRevision > _header!.DroppedRevision
             ? (_stamp.Version == 1) == (_previousBytes == 0) : _previous.ModRevision == 0 && !_stamp.IsTombstone;
         if (!follows || !_stamp.Id.IsAfter(_previous.Id) || _stamp.ModRevision > _header.Revision || _stamp.ClusterTimeMs > _header.ClusterTimeMs)

@@ -51,8 +51,8 @@ namespace RaftStore.Kv.Snapshots;
 ///  44  i32  ordinal: the number of earlier changes in the same revision; 0 before rules version 3
 ///  48  the value
 /// </code>
-/// The snapshot ends with the last key. A snapshot does not contain the event log. The loader rebuilds the log by sorting the versions above the dropped
-/// revision by revision, ordinal and key.
+/// The snapshot ends with the last key. A snapshot does not contain the event log. The loader rebuilds the event log from the versions that are newer than the
+/// dropped revision. The rebuilt events are sorted by revision, then ordinal, then key.
 /// </remarks>
 internal static class SnapshotFormat
 {
@@ -107,7 +107,7 @@ internal static class SnapshotFormat
             : throw new FormatException(FormattableString.Invariant($"The snapshot claims an impossible table: id {id}, {records} records."));
     }
 
-    /// <summary>Reads a whole header. The header's counts are not verified until the end of the snapshot.</summary>
+    /// <summary>Reads a whole header. The counts in the header cannot be trusted until the whole snapshot has been read.</summary>
     /// <param name="tables">How many tables follow.</param>
     /// <param name="hash">The expected state hash of the snapshot's tables and versions.</param>
     /// <exception cref="FormatException">The bytes are not a snapshot header in a format that this build supports.</exception>

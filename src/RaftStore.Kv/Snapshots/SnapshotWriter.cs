@@ -22,7 +22,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
     private long _writtenBytes;
     private long _reportedBytes;
 
-    // The resume point for the next batch: the current key, the id and size of the last version written, and how many versions are left.
+    // Where the next batch resumes: the current key, its last written version (id and size), and the number of its versions still to write.
     private byte[] _key = [];
     private ChangeId _after;
     private long _versionsLeft;
@@ -113,8 +113,8 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
         return false;
     }
 
-    /// <summary>Counts the versions of a key that belong in the snapshot. A snapshot includes the version that was live when the retained history begins, if
-    /// any. A snapshot also includes all later versions, up to its own revision.</summary>
+    /// <summary>Counts the versions of a key that belong in the snapshot. If the key existed at the start of the retained history, the snapshot includes the
+    /// key's version at that point. The snapshot also includes every later version of the key, up to the snapshot's revision.</summary>
     /// <returns>The position of the first version to write, or the position of the next key if this key has no version to write.</returns>
     private IndexCursor BeginKey(in KeyVersion oldest, IndexCursor at)
     {

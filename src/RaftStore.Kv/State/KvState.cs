@@ -8,13 +8,13 @@ namespace RaftStore.Kv.State;
 /// <c>Commands</c>.</summary>
 /// <remarks>History is a list of events in revision order, one for each version after the dropped revision. Dropping a revision removes the versions that the
 /// revision overwrote or deleted. All earlier revisions become unreadable. The tombstones of a dropped revision are removed too, because they no longer hide
-/// any older version. Each node later reclaims the memory of the removed versions (<see cref="Store.KvStore.Reclaim"/>). This class must not depend on when
-/// memory is reclaimed.
-/// <para>A compaction request only advances the compacted revision. The backlog is the revisions that are compacted but not yet dropped. Compacted revisions
-/// are unreadable, but until they are dropped they still count towards the state's hash and size.</para>
+/// any older version. Each node later reclaims the memory of the removed versions (<see cref="Store.KvStore.Reclaim"/>). The replicated state must not depend
+/// on when a node reclaims memory.
+/// <para>A compaction request only advances the compacted revision. Revisions that are compacted but not yet dropped are called the backlog. Compacted
+/// revisions are unreadable, but until they are dropped they still count towards the state's hash and size.</para>
 /// <para><see cref="MayDrop"/> decides which events can be dropped. Each log entry has a budget that limits how many old events it may drop. An entry's budget
 /// is the number of events that the entry created, plus <see cref="SpareTrims"/>. The budget grows by <see cref="TrimsPerMs"/> events for each millisecond of
-/// cluster time since the previous entry. A large compaction is therefore spread over many entries, which leaves most of the apply thread's time for writes.
+/// cluster time since the previous entry. The budget spreads a large compaction over many entries, and so leaves most of the apply thread's time for writes.
 /// The events of one revision are always dropped by the same log entry. If one log entry drops more events than its budget allows, the excess is deducted from
 /// later entries' budgets. Since rules version 3, a log entry also drops old history if its writes need the space.</para>
 /// </remarks>
@@ -23,15 +23,15 @@ internal sealed class KvState
 #pragma warning restore CA1001
 {
     /// <summary>The number of old events that a log entry may drop even if it creates no events. This allowance lets history shrink even if cluster time does
-    /// not advance. The allowance is small because every log entry gets it, and a batch may have a thousand entries.</summary>
+    /// not advance. The per-entry allowance must be small, because a single batch may have a thousand entries.</summary>
     internal const int SpareTrims = 1;
 
-    /// <summary>How many events may be dropped from history per millisecond of cluster time. Dropping an event takes 1 to 4 µs, so dropping at the maximum rate
-    /// takes at most about a tenth of the apply thread's time.</summary>
+    /// <summary>How fast the budget for dropping history grows, in events per millisecond of cluster time. Dropping an event takes 1 to 4 µs, so dropping at
+    /// the maximum rate takes at most about a tenth of the apply thread's time.</summary>
     internal const int TrimsPerMs = 32;
 
-    /// <summary>The maximum number of elapsed milliseconds for which a log entry may drop extra events from history. Even after a long idle period, an entry
-    /// drops only about a thousand extra events, which takes a few milliseconds.</summary>
+    /// <summary>At most this many milliseconds since the previous entry count towards an entry's budget for dropping history. Even after a long idle period, an
+    /// entry drops only about a thousand extra events, which takes a few milliseconds.</summary>
     internal const int TrimWindowMs = 32;
 
     /// <summary>The cost of dropping one event from history, in budget units (since rules version 3). Dropping a key's creation event is cheaper (1 unit),
@@ -56,7 +56,7 @@ internal sealed class KvState
     // The current entry's remaining budget for dropping history; negative if the entry has exceeded its budget.
     private long _share;
 
-    // How many bytes of the quota were free when a write was last refused for lack of space. The field is reset to null when a write that needs space is
+    // How many bytes of the quota were free when a write was last refused for lack of space. This field returns to null when a write that needs space is
     // accepted.
     private long? _freeBytesAtRefusal;
 
@@ -120,12 +120,12 @@ internal sealed class KvState
     /// <summary>The revision up to which history has been dropped. It never exceeds <see cref="CompactedRevision"/>.</summary>
     internal long DroppedRevision { get; private set; }
 
-    /// <summary>True if a watch can still start at <see cref="DroppedRevision"/>, because that revision's events are still in memory. Events that were dropped
-    /// from history do not count towards the quota, so they are kept only if they use little memory. This flag is not replicated.</summary>
+    /// <summary>True if a watch can still start at <see cref="DroppedRevision"/>, because that revision's events are still in memory. The dropped revision's
+    /// events no longer count towards the quota, so a node keeps them only if they use little memory. This flag is not replicated.</summary>
     internal bool HasDroppedRevision { get; private set; }
 
-    /// <summary>The amount by which earlier log entries exceeded their budget for dropping history. The next entry's budget is reduced by this
-    /// amount.</summary>
+    /// <summary>How much more history earlier log entries dropped than their budgets allowed. This excess is deducted from the next entry's budget for dropping
+    /// history.</summary>
     internal long OwedTrims { get; private set; }
 
     internal long AppliedIndex { get; private set; }
@@ -135,7 +135,7 @@ internal sealed class KvState
     /// <summary>A work counter: entries started, versions written or dropped, and batches of keys compared. This counter is not replicated.</summary>
     internal long Steps { get; set; }
 
-    /// <summary>The sums over all versions.</summary>
+    /// <summary>The total size, count and hash of all key versions.</summary>
     internal ref readonly VersionTotals Totals => ref _totals;
 
     /// <summary>The size of old versions and tombstones, which <see cref="KvLimits.MaxHistoryBytes"/> limits.</summary>
@@ -144,8 +144,8 @@ internal sealed class KvState
     /// <summary>The bytes charged to the quota: keys, values, history and tables.</summary>
     internal long UsedBytes => LiveBytes + (IsV3 ? HistoryBytes : 0);
 
-    /// <summary>The part of <see cref="UsedBytes"/> that the store cannot free when a put needs space. Since rules version 3, this value excludes history,
-    /// because history is dropped when a put needs space.</summary>
+    /// <summary>The part of <see cref="UsedBytes"/> that the store cannot free when a put needs space. Since rules version 3, history is not counted as live
+    /// bytes, because the store can drop history to make room.</summary>
     internal long LiveBytes => Tables.StoredBytes + (IsV3 ? _totals.LiveCost + Leases.ExtraBytes + Results.ExtraBytes : _totals.StoredBytes);
 
     /// <inheritdoc cref="Reads.KvView.IsFull"/>
@@ -174,9 +174,9 @@ internal sealed class KvState
     private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes);
 
     /// <summary>True if the quota allows a write.</summary>
-    /// <param name="bytes">The bytes that the write stores.</param>
-    /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>; defaults to <c>bytes</c>. The growth is ignored before rules version
-    /// 3.</param>
+    /// <param name="bytes">The size of the data to be written, in bytes.</param>
+    /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>; defaults to <c>bytes</c>. Rules versions 1 and 2 ignore this argument,
+    /// and check <c>bytes</c> against the quota.</param>
     internal bool HasCapacityFor(long bytes, long? growthBytes = null)
     {
         if (Limits.IsReadOnly || (IsV3 && growthBytes <= 0))
@@ -189,7 +189,7 @@ internal sealed class KvState
         return _freeBytesAtRefusal is null;
     }
 
-    /// <summary>Whether the caller may renew or revoke a lease, given the lease's keys and lock. True if there is no such lease.</summary>
+    /// <summary>Whether the caller may renew or revoke a lease, given the lease's keys and lock. Also returns true if the lease does not exist.</summary>
     internal bool MayControlLease(long id, AccountPermissions permissions)
         => Leases.Find(id) is not { } lease || lease.MayBeControlledBy(Account, permissions, Locks.Find(id)?.Name);
 
@@ -223,8 +223,8 @@ internal sealed class KvState
         _hasRevision = true;
     }
 
-    /// <summary>Call this if the current entry may write its keys in any order. Before rules version 3, the events of a revision must be in key order, so they
-    /// are sorted when the entry ends.</summary>
+    /// <summary>Call this method if the current entry might write its keys out of key order. Before rules version 3, the events of a revision must be in key
+    /// order, so they are sorted when the entry ends.</summary>
     internal void SortEvents()
     {
         if (!IsV3)
@@ -234,7 +234,7 @@ internal sealed class KvState
     }
 
     /// <summary>Sets the value of a key in the current revision.</summary>
-    /// <param name="was">The result of <c>Find</c> for the key.</param>
+    /// <param name="was">The key's state before the write, as returned by <c>Find</c>.</param>
     /// <param name="lease">The id of the key's lease, which must exist; 0 for none.</param>
     /// <returns>The new version.</returns>
     internal KeyVersion Put(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease = 0)
@@ -255,7 +255,8 @@ internal sealed class KvState
         Leases.Move(tombstone.Key, was.Newest!.Value.Stamp.Lease, 0);
     }
 
-    /// <summary>Removes a lease's lock claim, if any. If the lock passes to a waiter, the entry's revision is the waiter's fencing token.</summary>
+    /// <summary>Removes a lease's lock claim, if any. If a waiter now gets the lock, the current entry's revision becomes that waiter's fencing
+    /// token.</summary>
     internal void EndLockClaim(long lease)
     {
         if (Locks.Remove(lease) is { } next)
@@ -279,7 +280,7 @@ internal sealed class KvState
     {
         Versions.EndUnsorted();
 
-        // Never leave a revision partly dropped, even if the log entry has used up its budget.
+        // Once one event of a revision is dropped, drop the rest too, even if that exceeds the log entry's budget.
         while (OldestEvent is { } oldest
             && (oldest.ModRevision == DroppedRevision || (_share > 0 && MayDrop(oldest)) || (IsV3 && IsHistoryTooLarge && UsedBytes > _usedBytesBefore)))
         {
@@ -301,8 +302,8 @@ internal sealed class KvState
             Steps++;
         }
 
-        // If this entry dropped more events than its budget allows, deduct the excess from later entries' budgets. Cap the deduction, so that one large
-        // revision does not stall compaction for long.
+        // If this entry dropped more events than its budget allows, later entries drop fewer to make up for it. Cap the amount carried over, so that dropping
+        // one large revision does not stall compaction for long.
         OwedTrims = Math.Clamp(-_share, 0, IsV3 ? 1000L * TrimsPerMs * PartsPerTrim : long.MaxValue);
         return true;
     }
@@ -351,7 +352,7 @@ internal sealed class KvState
             Quotas.Charge(version.Key, QuotaUsageDelta.Of(replacedBytes, key.Length + value.Length));
         }
 
-        // A dropped tombstone may still be in memory.
+        // Count the key as new if its tombstone was already dropped from history, even if that tombstone is still in memory.
         _totals.Keys += was.IsLive || was.Newest?.ModRevision > DroppedRevision ? 0 : 1;
         _changes++;
         _share += TrimCost;
@@ -359,14 +360,14 @@ internal sealed class KvState
         return version;
     }
 
-    /// <summary>The oldest revision may be dropped once it is compacted or too old, or once history is too large.</summary>
+    /// <summary>True if the oldest revision may be dropped: it is compacted or too old, or history is too large.</summary>
     private bool MayDrop(in KeyVersion oldest) =>
         oldest.ModRevision <= CompactedRevision
         || (IsV3 && IsHistoryTooLarge)
         || (Revision - oldest.ModRevision >= Limits.MinHistoryRevisions
             && (ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs || HistoryBytes > Limits.MaxHistoryBytes));
 
-    // Removes the version that an event replaced. Called when the event is dropped from history.
+    // When an event is dropped from history, removes the version that the event replaced.
     private void DropSuperseded(in KeyVersion version)
     {
         if (version.Version == 1)

@@ -15,8 +15,8 @@ internal sealed record StateSummary
     /// <summary>History has been dropped up to this revision.</summary>
     internal required long DroppedRevision { get; init; }
 
-    /// <summary>The amount by which earlier log entries exceeded their budget for dropping history. The next entry's budget is reduced by this
-    /// amount.</summary>
+    /// <summary>How much more history earlier log entries dropped than their budgets allowed. This excess is deducted from the next entry's budget for dropping
+    /// history.</summary>
     internal required long OwedTrims { get; init; }
 
     /// <summary>The last applied entry.</summary>

@@ -17,15 +17,15 @@ internal record struct VersionTotals
     /// <summary>Bytes of keys and values, including the key of each tombstone.</summary>
     internal long StoredBytes { get; private set; }
 
-    /// <summary>The number of keys that have a version, including deleted keys. The caller maintains this count; adding or removing a version does not change
-    /// it.</summary>
+    /// <summary>The number of keys that have a version, including deleted keys. The caller must update the key count itself, because <c>Add</c> and
+    /// <c>Remove</c> do not.</summary>
     internal long Keys { get; set; }
 
     internal long LiveKeys { get; private set; }
 
     internal readonly long Versions => LiveKeys + _superseded + _tombstones;
 
-    /// <summary>The bytes charged to the quota for live versions since rules version 3.</summary>
+    /// <summary>The bytes charged to the quota for live versions (rules version 3 and later).</summary>
     internal readonly long LiveCost => _liveBytes + (LiveKeys * KvLimits.VersionOverheadBytes);
 
     /// <summary>The bytes charged to the quota for non-live versions since rules version 3. The keys of tombstones are not counted, because they take no extra
@@ -36,8 +36,8 @@ internal record struct VersionTotals
     /// <summary>The equivalent of <see cref="HistoryCost"/> for rules versions before 3.</summary>
     internal readonly long HistoryCostBeforeV3 => StoredBytes - _liveBytes + ((_superseded + _tombstones) * KvLimits.VersionOverheadBytesBeforeV3);
 
-    /// <summary>Adds a key's next version.</summary>
-    /// <param name="replacedBytes">The key and value bytes of the replaced live version; 0 if there is none.</param>
+    /// <summary>Adds a new version of a key to the totals.</summary>
+    /// <param name="replacedBytes">The size of the key and value in the version that is replaced; 0 if the key did not exist.</param>
     internal void Add(in KvItemSpan version, int replacedBytes)
     {
         int bytes = version.Length;
@@ -73,8 +73,8 @@ internal record struct VersionTotals
         }
     }
 
-    /// <summary>Hashes a version's replicated data. The ordinal (the change's position within its revision) shares one integer with the key length. Older
-    /// builds had no ordinals, and this packing keeps their hashes valid for versions with ordinal 0.</summary>
+    /// <summary>Hashes a version's replicated data. The hash input packs the key length and the ordinal (the change's position within its revision) into one
+    /// integer. A version with ordinal 0 therefore has the same hash as in older builds, which had no ordinals.</summary>
     private static UInt128 Hash(in KvItemSpan version)
     {
         VersionMetadata stamp = version.Stamp;

@@ -102,7 +102,7 @@ public sealed class KvStore : IDisposable
     /// <summary>The work done since this store was created: entries applied, and versions written or dropped. Apply thread only.</summary>
     public long Steps => _state.Steps;
 
-    /// <summary>The mutable state. Used to replay archived changes into an offline store.</summary>
+    /// <summary>The mutable state, exposed so that archived changes can be replayed into an offline store.</summary>
     internal KvState State => _state;
 
     /// <summary>Creates a store from a loaded snapshot. The new store's state is already published.</summary>
@@ -130,8 +130,8 @@ public sealed class KvStore : IDisposable
     /// until <see cref="Publish"/>.</summary>
     /// <param name="index">The entry's index, which must be the last applied index plus 1.</param>
     /// <param name="clusterTimeMs">Cluster time of the entry's batch; never less than the previous entry's.</param>
-    /// <param name="command">A command encoded by one of the command types, or empty. An undecodable command comes from a newer build, and stops the
-    /// node.</param>
+    /// <param name="command">A command encoded by one of the command types, or empty. If the command cannot be decoded, a newer build must have written it, and
+    /// this node must stop.</param>
     /// <exception cref="UnknownCommandException">The command is of a kind or format that this build does not know; the store is unchanged.</exception>
     /// <exception cref="KvInvariantException">The index or the time is out of sequence, or another invariant is violated.</exception>
     public void Begin(long index, long clusterTimeMs, ReadOnlySpan<byte> command)
@@ -189,8 +189,8 @@ public sealed class KvStore : IDisposable
     }
 
     /// <summary>Opens a read scope on the latest view. Thread-safe.</summary>
-    /// <param name="continued">An open reader that the new reader replaces. Every change that the old reader can list is also available to the new reader. This
-    /// argument is ignored if it belongs to another store.</param>
+    /// <param name="continued">The caller's previous reader, which must still be open. The new reader can list every change that the previous reader can. A
+    /// previous reader from a different store is ignored.</param>
     /// <returns>The reader, or null if the store is disposed.</returns>
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null)
     {
@@ -207,7 +207,7 @@ public sealed class KvStore : IDisposable
     /// <param name="maxVersions">Maximum number of versions to free or move, at about a microsecond each. Pass 0 to check whether there is work, without doing
     /// any.</param>
     /// <param name="isMemoryShort">True to defragment more aggressively.</param>
-    /// <returns>True if more can be done now.</returns>
+    /// <returns>True if another call could reclaim more memory right away.</returns>
     public bool Reclaim(int maxVersions, bool isMemoryShort)
     {
         KvInvariant.Check(!_entry.IsOpen, "memory was reclaimed in the middle of an entry");

@@ -99,7 +99,8 @@ public sealed class AuthView : TableView
         IsEnabled = isEnabled;
         Content = content;
 
-        // Nodes never propose an account whose number or token is already in use. If two accounts do share a number or token, lookups return the first of them.
+        // Account numbers and tokens should be unique, because nodes never propose a duplicate. If two accounts share a number or token anyway, a lookup
+        // returns the first account.
         _byNumber = new Lazy<ImmutableSortedDictionary<long, CachedAccount>>(() =>
             Accounts.DistinctBy(account => account.Number).ToImmutableSortedDictionary(account => account.Number, account => new CachedAccount(account, this)));
         _bySecret = new Lazy<ImmutableSortedDictionary<string, AuthAccount>>(() =>
@@ -117,7 +118,7 @@ public sealed class AuthView : TableView
     /// <summary>All users and tokens.</summary>
     public IEnumerable<AuthAccount> Accounts => Content.Values.OfType<AuthAccount>();
 
-    /// <summary>All roles that have a record.</summary>
+    /// <summary>All roles that are stored in the table.</summary>
     public IEnumerable<AuthRole> Roles => Content.Values.OfType<AuthRole>();
 
     internal ImmutableSortedDictionary<AuthRecordId, AuthRecord> Content { get; }

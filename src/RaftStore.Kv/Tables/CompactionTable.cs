@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Tables;
 
-/// <summary>Records whether the store was compacted at revision 0. A compaction at revision 0 drops nothing. As in etcd, only the first compaction at revision
-/// 0 succeeds.</summary>
+/// <summary>Records whether the store was compacted at revision 0. A compaction at revision 0 drops nothing. As in etcd, compacting at revision 0 succeeds
+/// once, and fails if it is repeated.</summary>
 internal sealed class CompactionTable : StateTable
 {
     private static readonly CompactionView Never = new(isZeroCompacted: false);

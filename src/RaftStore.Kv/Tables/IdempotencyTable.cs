@@ -11,18 +11,18 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     /// <summary>Maximum number of results.</summary>
     internal const int MaxCount = 1_000_000;
 
-    /// <summary>Maximum total bytes of the results. The total may exceed this limit by the size of one result.</summary>
+    /// <summary>Maximum total bytes of the results. The last result to be added may take the table over this limit.</summary>
     internal const long MaxBytes = 256L << 20;
 
     /// <summary>The memory overhead of each result in addition to its record, in bytes.</summary>
     private const long ObjectBytes = 256;
 
-    /// <summary>How many expired results each idempotent command may evict. Each command adds only one result, so expired results are evicted faster than new
-    /// ones arrive.</summary>
+    /// <summary>How many expired results each idempotent command may evict. Eviction keeps up with new results, because each command can evict several but adds
+    /// only one.</summary>
     private const int ForgottenAtOnce = 8;
 
-    /// <summary>Maximum number of results that one command evicts because the client no longer needs them. Any further acknowledged results stay in the table
-    /// until they expire.</summary>
+    /// <summary>Maximum number of results that one command evicts after the client has acknowledged them. If a client acknowledges more results than this limit
+    /// at once, the rest stay in the table until they expire.</summary>
     private const int SettledAtOnce = 1000;
 
     private readonly SortedDictionary<IdempotencyKey, long> _byKey = [];
@@ -39,8 +39,8 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     internal long ExtraBytes => _results.Count * ObjectBytes;
 
     /// <summary>True if the table accepts no more keys from this account. Anonymous callers (account 0) may fill the whole table.</summary>
-    /// <param name="quotaBytes">The store's quota. The records may use 1/16 of the quota, but at least 1 MiB. The records' in-memory object overhead has a
-    /// separate limit of the same size.</param>
+    /// <param name="quotaBytes">The store's quota. The stored results may use 1/16 of the quota or 1 MiB, whichever is more. The memory overhead of the
+    /// results' objects is limited separately, to the same amount.</param>
     internal bool IsFullFor(long account, long quotaBytes = long.MaxValue)
     {
         long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, MaxBytes);
@@ -114,9 +114,9 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
         return true;
     }
 
-    /// <summary>Returns one account's limit, which equals the table's remaining free space (Choudhury and Hahne, 1998). A single account can therefore fill at
-    /// most half of the table. Even when the table is full, every account may store a small minimum amount. Because of this per-account minimum, the table can
-    /// grow to twice its <paramref name="capacity"/>.</summary>
+    /// <summary>Returns how much of the table one account may use. An account may use as much as is currently free (Choudhury and Hahne, 1998), so no account
+    /// can fill more than half of the table. Even when the table is full, every account may store a small minimum amount. If every account uses its guaranteed
+    /// minimum, the table can grow to twice its <paramref name="capacity"/>.</summary>
     private static long ShareOf(long capacity, long used) => Math.Max(capacity - used, capacity / AuthView.MaxRecords);
 
     private void Remove(IdempotencyRecord result)

@@ -23,7 +23,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>The attached keys, in byte order.</summary>
     public IReadOnlyCollection<byte[]> Keys => KeySet;
 
-    /// <summary>The set behind <see cref="Keys"/>, for use by the apply thread.</summary>
+    /// <summary>The same keys as <see cref="Keys"/>, in the packed form that the apply thread uses.</summary>
     internal PackedKeySet KeySet { get; init; } = PackedKeySet.Empty;
 
     /// <summary>The account that granted the lease; 0 if the caller was anonymous.</summary>
@@ -32,11 +32,11 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>True if the lease was opened as a session. Unlike an ordinary lease without keys, a session cannot be revoked by other users.</summary>
     public bool IsSession { get; init; }
 
-    /// <summary>The encoding in snapshots and the state hash: 1 for a single-key lease, 2 for a session, otherwise 0.</summary>
+    /// <summary>The lease's kind, as encoded in snapshots and the state hash: 1 for a single-key lease, 2 for a session, otherwise 0.</summary>
     internal uint Kind => IsSingleKey ? 1U : IsSession ? 2U : 0;
 
-    /// <summary>The sequence number up to which the session's results may have been discarded. A write whose sequence number is at or below this value may
-    /// already have run, so it must not be executed.</summary>
+    /// <summary>The sequence number up to which the session's results may have been discarded. Writes up to this sequence number must not be executed, because
+    /// they may already have run.</summary>
     internal long SettledUpTo { get; init; }
 
     /// <summary>The time by which the lease is sorted in the expiry queue; see <see cref="LeaseTable"/>. This time is not replicated.</summary>

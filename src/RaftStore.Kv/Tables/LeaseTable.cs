@@ -5,10 +5,11 @@ namespace RaftStore.Kv.Tables;
 /// <summary>All leases. A key refers to its lease, and a lease lists its keys. Snapshots store only each key's lease id; the lists are rebuilt on
 /// loading.</summary>
 /// <remarks>A lease expires once its TTL has passed since its last renewal. Clients cannot renew while there is no leader, so each new leader extends all
-/// leases. The table records the time of this extension, and no lease ends during the grace period that follows (<see cref="LeaseExtension"/>).
-/// <para>Extending the leases does not update the expiry queue. A lease's time in the queue may therefore be earlier than its real expiry time, but never
-/// later. If the lease at the head of the queue has an outdated time, the lease is requeued with its real expiry time. If the lease at the head of the queue
-/// has an up-to-date time, no other lease expires earlier. All nodes therefore expire leases in the same order, even if their queues differ.</para></remarks>
+/// leases. The table records when the leases were extended, and no lease expires for a grace period after that time (<see cref="LeaseExtension"/>).
+/// <para>Extending the leases does not update the expiry queue. The expiry time recorded in the queue can be earlier than a lease's real expiry time, but never
+/// later. When a lease with an outdated expiry time reaches the head of the queue, the lease is requeued with its real expiry time. A lease expires only when
+/// it is at the head of the queue with its real expiry time, so no other lease can be due earlier. All nodes expire leases in the same order, even if their
+/// expiry queues differ.</para></remarks>
 internal sealed class LeaseTable : StateTable
 {
     private readonly SortedSet<(long QueuedExpiryMs, long Id)> _order = [];
@@ -31,7 +32,7 @@ internal sealed class LeaseTable : StateTable
     /// <summary>The earliest cluster time at which a lease may end; <see cref="long.MaxValue"/> if there are no leases.</summary>
     internal long FirstEndMs => _order.Count == 0 ? long.MaxValue : _order.Min.QueuedExpiryMs;
 
-    /// <summary>The term whose leader last extended all leases; 0 for none.</summary>
+    /// <summary>The Raft term in which a new leader last extended all leases; 0 if that has never happened.</summary>
     internal long Term => _leader.Term;
 
     internal override TableView Freeze() => _view ??= new LeasesView(_leases, _leader, _sum);
@@ -80,7 +81,7 @@ internal sealed class LeaseTable : StateTable
 
     /// <summary>Records that a session's results may be discarded, up to a sequence number. Does nothing if the session has ended.</summary>
     /// <param name="id">The session's lease.</param>
-    /// <param name="sequence">The sequence number of the last result that may be discarded.</param>
+    /// <param name="sequence">The session's results up to and including this sequence number may be discarded.</param>
     internal void Settle(long id, long sequence)
     {
         if (Find(id) is { } lease && lease.SettledUpTo < sequence)
@@ -106,7 +107,7 @@ internal sealed class LeaseTable : StateTable
         }
     }
 
-    /// <summary>Removes a lease. The lease's keys are not deleted, and keep the lease's id until they are next changed.</summary>
+    /// <summary>Removes a lease. This method does not delete the attached keys, which still refer to the removed lease until they are next changed.</summary>
     internal void Remove(KvLease lease)
     {
         _order.Remove((lease.QueuedExpiryMs, lease.Id));
@@ -181,7 +182,7 @@ internal sealed class LeaseTable : StateTable
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
-        // The first record, if present, says when a new leader last extended all leases. The leases follow in the order of their ids.
+        // The first record, if present, says when a new leader last extended all leases. The remaining records are leases, ordered by id.
         if (!LeasesView.TryRead(record, out LeaseExtension leader, out KvLease? lease) || (lease is null ? Term > 0 || Count > 0 : lease.Id <= _lastRestored))
         {
             return false;
@@ -228,7 +229,7 @@ internal readonly record struct LeaseExtension(long Term, long RenewedMs, bool K
 }
 
 /// <summary>All leases as of one applied index.</summary>
-/// <remarks>The first record describes the last extension by a leader, if any. One record per lease follows, ordered by id:
+/// <remarks>If a new leader has ever extended the leases, the first record describes the latest extension. One record per lease follows, ordered by id:
 /// <code>
 ///  0  i64  0, or the lease's id
 ///  8  i64  the leader's term, or the time to live in milliseconds
@@ -294,8 +295,8 @@ public sealed class LeasesView : TableView
             unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, lease.Kind, (ulong)lease.SettledUpTo, (ulong)lease.Owner,
         ]);
 
-    /// <summary>Reads a snapshot record, which holds either a lease or a <see cref="LeaseExtension"/>. If the record does not hold a lease, the
-    /// <paramref name="lease"/> parameter is set to null.</summary>
+    /// <summary>Reads a snapshot record, which holds either a lease or a <see cref="LeaseExtension"/>. For an extension record, <paramref name="lease"/> is set
+    /// to null.</summary>
     /// <returns>False if the record is invalid.</returns>
     internal static bool TryRead(ReadOnlySpan<byte> record, out LeaseExtension leader, out KvLease? lease)
     {

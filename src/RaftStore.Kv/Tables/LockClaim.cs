@@ -6,8 +6,9 @@ namespace RaftStore.Kv.Tables;
 /// <param name="Name">The lock's name.</param>
 /// <param name="Owner">A name that the client chooses; may be empty.</param>
 /// <param name="Lease">The claim's lease. The claim ends when this lease ends.</param>
-/// <param name="Ticket">The id of the last request for this claim. The request id is negated once the request has received the fencing token. If two requests
-/// have received the same fencing token, this field is 0, so that cancelling either request cannot release the lock.</param>
+/// <param name="Ticket">The id of the last request for this claim. The id is stored as a negative number once the fencing token has been returned to that
+/// request. If the same fencing token has been returned to two requests, the ticket is set to 0. A claim with ticket 0 cannot be cancelled, so neither request
+/// can release the lock by cancelling.</param>
 /// <param name="Token">The fencing token, which is the revision at which the claim acquired the lock; 0 while waiting. Tokens only increase.</param>
 /// <remarks>
 /// A record in a snapshot:

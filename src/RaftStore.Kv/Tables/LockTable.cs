@@ -40,7 +40,7 @@ internal sealed class LockTable : StateTable
         Put(claim);
     }
 
-    /// <summary>Updates a claim. The claim's lease, name and owner must be unchanged.</summary>
+    /// <summary>Updates a claim. The updated claim must have the same lease, name and owner as the existing one.</summary>
     internal void Change(LockClaim claim)
     {
         Count(Find(claim.Lease)!, -1);
@@ -98,12 +98,12 @@ internal sealed class LockTable : StateTable
     }
 }
 
-/// <summary>The claims on one lock, ordered by lease id. Later claims have higher lease ids.</summary>
+/// <summary>The claims on one lock, ordered by lease id. Lease id order is also arrival order, because each new claim gets a higher id.</summary>
 internal sealed record LockQueue(ImmutableSortedDictionary<long, LockClaim> Claims)
 {
     internal static readonly LockQueue Empty = new(ImmutableSortedDictionary<long, LockClaim>.Empty);
 
-    /// <summary>The claim that holds the lock. Read this property only if the queue has a claim.</summary>
+    /// <summary>The claim that holds the lock. The lock's queue must not be empty.</summary>
     internal LockClaim Holder => Claims.First().Value;
 
     /// <summary>The lease of the last claim; 0 if there is none.</summary>

@@ -113,7 +113,7 @@ internal sealed class LoginTable : StateTable
 /// </remarks>
 public sealed class LoginsView : TableView
 {
-    /// <summary>The bytes charged to the quota for each login. The charge approximates a login's size in memory.</summary>
+    /// <summary>The bytes charged to the quota for each login. This amount is roughly what a login takes in memory.</summary>
     internal const int StoredBytesEach = 256;
 
     private const int RecordBytes = 40;

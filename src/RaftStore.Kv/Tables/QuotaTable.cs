@@ -13,7 +13,8 @@ internal readonly record struct QuotaUsageDelta(long Bytes, long Keys)
 
 /// <summary>The quotas of prefixes, and their usage.</summary>
 /// <remarks>The quotas are sorted by prefix, and each links to its nearest enclosing quota. One binary search is enough to find all quotas that apply to a key.
-/// Writing a key only updates the quotas' usage counters, and allocates nothing. <see cref="Freeze"/> later copies the changed quotas into the view.</remarks>
+/// Writing a key only updates the quotas' usage counters, and allocates nothing. The table's immutable view is updated only when <see cref="Freeze"/> is
+/// called.</remarks>
 internal sealed class QuotaTable : StateTable
 {
     private readonly List<Meter> _meters = [];
@@ -29,7 +30,8 @@ internal sealed class QuotaTable : StateTable
     /// <summary>The quota of exactly this prefix, or null.</summary>
     internal PrefixQuota? Find(ReadOnlySpan<byte> prefix) => Search(prefix) is >= 0 and int position ? _meters[position].Read() : null;
 
-    /// <summary>Finds the quota with the longest matching prefix, or null. Follow <see cref="Meter.Outer"/> for the key's other quotas.</summary>
+    /// <summary>Finds the quota with the longest matching prefix, or null. To find the other quotas that apply to the key, follow the <see cref="Meter.Outer"/>
+    /// links.</summary>
     internal Meter? Innermost(ReadOnlySpan<byte> key)
     {
         int position = Search(key);
@@ -69,7 +71,7 @@ internal sealed class QuotaTable : StateTable
         }
     }
 
-    /// <summary>Adds or replaces a quota, including its usage. A quota without limits is removed.</summary>
+    /// <summary>Adds or replaces a quota, including its usage. Setting a quota that has no limits removes the prefix's quota.</summary>
     internal void Set(PrefixQuota quota)
     {
         Freeze();
@@ -149,8 +151,8 @@ internal sealed class QuotaTable : StateTable
     }
 
     /// <summary>Finds the innermost quota of a key, given the key's insertion point in the sorted list.</summary>
-    /// <remarks>In sorted order, all strings with the same prefix are adjacent. The only candidates are the quota that sorts just before the key, and that
-    /// quota's enclosing quotas.</remarks>
+    /// <remarks>In sorted order, all strings with the same prefix are adjacent. A quota that covers the key must either sort immediately before the key, or
+    /// enclose the quota that does.</remarks>
     private Meter? Enclosing(int position, ReadOnlySpan<byte> key)
     {
         Meter? meter = position > 0 ? _meters[position - 1] : null;
@@ -214,7 +216,7 @@ public sealed class QuotasView : TableView
 
     internal override long Count => Items.Count;
 
-    /// <summary>Returns a copy with all usage set to 0. Without usage, the view depends only on the configured quotas and not on the stored keys.</summary>
+    /// <summary>Returns a copy with all usage set to 0. The copy describes only the configured limits, so writing keys does not change its hash.</summary>
     internal QuotasView WithoutUsage()
     {
         ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota => quota with { UsedBytes = 0, UsedKeys = 0 });

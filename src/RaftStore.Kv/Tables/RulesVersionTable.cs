@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Tables;
 
-/// <summary>Holds the <see cref="RulesVersion"/> in force.</summary>
+/// <summary>Stores the active <see cref="RulesVersion"/>.</summary>
 internal sealed class RulesVersionTable : StateTable
 {
     private RulesVersionView _view = new(RulesVersion.V1);
@@ -30,7 +30,8 @@ internal sealed class RulesVersionTable : StateTable
     }
 }
 
-/// <summary>Holds one record: the version as an i32. Version 1 has no record, so state hashes from before this table existed stay valid.</summary>
+/// <summary>Holds one record: the version as an i32. The table is empty under rules version 1, so that the state hash matches that of builds without this
+/// table.</summary>
 internal sealed class RulesVersionView(RulesVersion version) : TableView
 {
     internal RulesVersion Version => version;

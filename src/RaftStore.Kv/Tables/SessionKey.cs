@@ -2,8 +2,8 @@ using System.Globalization;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>An idempotency key that belongs to a session: <c>SESSION.SEQUENCE</c>, where both parts are positive integers. The write is executed at most once,
-/// however late a retry arrives. The key is refused once its result is evicted or its session has ended.</summary>
+/// <summary>An idempotency key that belongs to a session: <c>SESSION.SEQUENCE</c>, where both parts are positive integers. A write with a session key is
+/// executed at most once, no matter how late a retry arrives. A retry is refused if the original result has been evicted or the session has ended.</summary>
 /// <param name="Session">The id of the lease that serves as the session.</param>
 /// <param name="Sequence">The write's sequence number within the session.</param>
 public readonly record struct SessionKey(long Session, long Sequence)

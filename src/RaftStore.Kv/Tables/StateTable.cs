@@ -5,7 +5,7 @@ namespace RaftStore.Kv.Tables;
 internal abstract class StateTable
 {
     /// <summary>The size of the table's records in a snapshot, including <see cref="TableView.RecordHeaderBytes"/> per record. This size counts towards the
-    /// quota. Every put reads this property, so a table must keep a running total.</summary>
+    /// quota. Keep a running total instead of computing the size on demand, because every put reads this property.</summary>
     internal abstract long StoredBytes { get; }
 
     /// <summary>An immutable view of the table. The same object is returned until the table changes.</summary>

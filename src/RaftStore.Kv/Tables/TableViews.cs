@@ -23,7 +23,8 @@ internal sealed class TableViews : IEquatable<TableViews>
     /// <summary>The views, in the order of <see cref="StateTableSet"/>.</summary>
     internal TableView[] All { get; }
 
-    /// <summary>The tables that are not empty. Hashes and snapshots omit empty tables, so adding a new kind of table keeps both compatible.</summary>
+    /// <summary>The tables that are not empty. Empty tables are left out of state hashes and snapshots, so a new kind of table changes neither until it is
+    /// used.</summary>
     internal IEnumerable<TableView> Filled => All.Where(table => table.Count > 0);
 
     /// <summary>A hash over the hashes of all non-empty tables.</summary>

@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>The bootstrap state of one other initial member. Each time the peer restarts, this node generates a new challenge (a random number). Only messages
-/// that echo the challenge are trusted. A delayed message from before the peer's restart cannot echo the new challenge.</summary>
+/// <summary>The bootstrap state of one other initial member. Each time the peer restarts, this node sends it a new random number, called the challenge. Only
+/// messages that echo the challenge are trusted. A delayed message from before the peer's restart cannot echo the new challenge.</summary>
 internal sealed class BootstrapPeer(Member member)
 {
     private ulong _incarnation;

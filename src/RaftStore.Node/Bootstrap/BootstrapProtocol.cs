@@ -7,29 +7,30 @@ namespace RaftStore.Node.Bootstrap;
 /// member's identity on disk, with the cluster id. The first initial member by name is the coordinator. Every initial member repeatedly sends its
 /// <see cref="BootstrapStatus"/> to every other.</para>
 /// <list type="number">
-/// <item>The coordinator waits until all initial members have met each other, all lists are equal and no member is formed. The coordinator then picks a random
-/// cluster id c and persists "forming c".</item>
-/// <item>An initial member that receives cluster id c from the coordinator persists "forming c". The member's next status message confirms the cluster
-/// id.</item>
-/// <item>Once every initial member has confirmed c, the coordinator persists "formed".</item>
-/// <item>A forming member persists "formed" when it hears from a formed member of the same cluster. Following a formed member is safe, because no node is
-/// formed until all members have confirmed the cluster id.</item>
+/// <item>The coordinator waits until all initial members have met each other and report the same member list, and none of them is formed. The coordinator then
+/// picks a random cluster id, c, and persists the state "forming c".</item>
+/// <item>An initial member that receives cluster id c from the coordinator persists "forming c". The member confirms the cluster id to the coordinator in its
+/// next status message.</item>
+/// <item>Once every initial member has confirmed the cluster id, the coordinator persists the state "formed".</item>
+/// <item>A member in the "forming" state moves to "formed" when it hears from any formed member of the same cluster. One formed member is proof enough, because
+/// no node becomes formed until all members have confirmed the cluster id.</item>
 /// </list>
-/// <para>Only a formed node votes. <b>Why no node votes in two clusters:</b> suppose that two clusters, c and d, are both formed. Every initial member of
-/// cluster d has persisted "forming d". A member never leaves the "formed" state, so a member formed in cluster c cannot later persist "forming d". A member
-/// that has moved on to forming cluster d cannot return to cluster c. The old cluster id could arrive only in a message from before the coordinator's restart,
-/// and members ignore those messages (<see cref="BootstrapPeer"/>). No member can therefore both confirm cluster d and be formed in cluster c.</para>
+/// <para>Only a formed node votes. <b>Why no node votes in two clusters:</b> suppose that two clusters, c and d, are both formed. For cluster d to form, each
+/// of its initial members must have persisted the state "forming d". A member never leaves the "formed" state, so a member formed in cluster c cannot later
+/// persist "forming d". A member that has moved on to forming cluster d cannot return to cluster c. Only a message sent before the coordinator restarted could
+/// still carry the old cluster id, and members ignore such stale messages (<see cref="BootstrapPeer"/>). In either order, a member cannot both confirm cluster
+/// d and become formed in cluster c.</para>
 /// <para><b>Why the same members never form two clusters:</b> suppose that the coordinator of cluster c is also an initial member of cluster d. The coordinator
-/// of cluster c is formed before any other member of c. Once formed, the coordinator cannot confirm a second cluster unless it loses its disk. Suppose that the
-/// coordinator loses its disk. If no other member was formed yet, only the coordinator could vote in cluster c, and one vote is not a quorum. If another member
-/// of both clusters was already formed in c, that member's status prevents cluster d from forming. Two different member lists that overlap can still produce
-/// two clusters. Two clusters form if the members on both lists are restarted with the second list before they are formed. The members on both lists vote only
-/// in the second cluster.</para>
-/// <para><b>Crashes:</b> a coordinator that restarts while forming keeps the same cluster id. Each member list has one coordinator, so each list gets only one
-/// cluster id unless a disk is lost. If the coordinator restarts with a different list, it picks a new id. A new cluster id counts as a second cluster, so the
-/// proofs above still apply.</para>
-/// <para><b>Lost disks:</b> a node that is still bootstrapping stops if it finds its own name among the members of another formed cluster. The node may have
-/// voted in the formed cluster and then lost its disk.</para>
+/// of cluster c is formed before any other member of c. A formed coordinator can confirm a second cluster's id only after losing its disk. Suppose that the
+/// coordinator loses its disk. If only the coordinator was formed before the disk loss, cluster c had just one node that could vote, which is not a quorum. If
+/// another member of both clusters was already formed in c, that member's status prevents cluster d from forming. Two different member lists that overlap can
+/// still produce two clusters. For two clusters to form, the members that the lists share must be restarted with the second list while they are not yet formed.
+/// The shared members then vote only in the second cluster.</para>
+/// <para><b>Crashes:</b> a coordinator that restarts while forming keeps the same cluster id. Each member list has one coordinator, so only one cluster id is
+/// ever chosen for a list, unless a disk is lost. If the coordinator restarts with a different member list, it picks a new cluster id. The safety proofs above
+/// cover a new cluster id, because they treat it as a second cluster.</para>
+/// <para><b>Lost disks:</b> a bootstrapping node stops if another cluster is already formed and lists the node's name as a member. Stopping is necessary
+/// because the node may have voted in that cluster before losing its disk.</para>
 /// </remarks>
 public sealed class BootstrapProtocol
 {
@@ -121,7 +122,7 @@ public sealed class BootstrapProtocol
         return FindReasonToStop() is { } reason ? new BootstrapStep(BootstrapAction.Stop, Reason: reason) : new BootstrapStep(BootstrapAction.Wait);
     }
 
-    /// <summary>Call this once the identity of the last <see cref="BootstrapAction.WriteIdentity"/> is durable.</summary>
+    /// <summary>Call this after completing a <see cref="BootstrapAction.WriteIdentity"/> step, once the identity is durable.</summary>
     public void IdentitySynced()
     {
         Invariant.Check(_writing is not null, $"an identity of {_name} was synced without a request");
@@ -163,8 +164,8 @@ public sealed class BootstrapProtocol
         Met = [.. _others.Where(IsMet).Select(other => other.Member.Name)],
     };
 
-    /// <summary>The cluster id that this node has durably confirmed for its list of initial members. While a new identity is being written, this is still the
-    /// old value.</summary>
+    /// <summary>The cluster id that this node has durably confirmed for its list of initial members. The confirmed id does not change until a new identity has
+    /// become durable.</summary>
     private ClusterId ConfirmedCluster =>
         _identity is not null && InitialCluster.AreEqual(_identity.InitialMembers, _initialMembers)
             ? _identity.Cluster

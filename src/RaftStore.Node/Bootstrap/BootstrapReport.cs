@@ -1,6 +1,7 @@
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Explains in one sentence why a cluster is not formed yet, for status, health and the log. Problems that need an operator come first.</summary>
+/// <summary>Explains in one sentence why a cluster is not formed yet, for status, health and the log. If there are several problems, one that needs an
+/// operator's action is reported first.</summary>
 internal static class BootstrapReport
 {
     /// <summary>An initial member is reported as missing after this long (several rounds) without a message.</summary>

@@ -97,8 +97,8 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>Call this after <see cref="BootstrapTransition.Abort"/>, once the bootstrap protocol has stopped writing to disk. The list of initial members
-    /// is dropped unless it is already durable.</summary>
+    /// <summary>Call this after <see cref="BootstrapTransition.Abort"/>, once the bootstrap protocol has stopped writing to disk. This node forgets its list of
+    /// initial members, unless the list is already on disk.</summary>
     public void BootstrapAborted()
     {
         lock (_gate)
@@ -141,8 +141,8 @@ public sealed class BootstrapState
         }
     }
 
-    // To keep the member list short, omit all read replicas except this node, which must stay in the list. Clear the read replica flag, because bootstrap
-    // messages have no field for it.
+    // To keep the member list short, omit all read replicas except this node, which must stay in the list. Do not mark this node as a read replica, because
+    // bootstrap messages cannot carry that flag.
     private static Configuration ListOf(NodeIdentity identity) => new(identity.InitialMembers.Members
         .Where(member => !member.IsReadReplica || member.Id == identity.Node).Select(member => member with { IsReadReplica = false }));
 }
@@ -150,7 +150,7 @@ public sealed class BootstrapState
 /// <summary>What the caller of <see cref="BootstrapState.Handle"/> must do next.</summary>
 public enum BootstrapTransition
 {
-    /// <summary>Start the next round. If this node is joining a cluster, the last round may have found new addresses to try.</summary>
+    /// <summary>Start the next round. A node that is joining a cluster should also try any new addresses that discovery has found.</summary>
     None,
 
     /// <summary>Start the bootstrap protocol with <see cref="BootstrapState.InitialMembers"/>.</summary>

@@ -5,15 +5,15 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Discovers the initial members or an existing cluster through DNS, for a node with an empty data directory. All initial members end up with the same
 /// list. This class does no I/O and reads no clock: the caller sends the probes. Thread-safe.</summary>
 /// <remarks>
-/// <para>In each round, a node probes the nodes listed in DNS, the nodes it has met before, and the nodes that have probed it. Each node responds with its
-/// <em>choice</em>: its proposed list of initial members. If any known node is firm, this node adopts that node's choice. If no node is firm, this node sorts
-/// the known nodes by name and chooses the first <see cref="Expect"/> nodes. A node becomes <em>firm</em> (commits to its choice) once all known nodes agree
-/// with that choice. A node counts only the responses to probe rounds that began after it made its choice. A node must commit to its choice before it runs
-/// <see cref="BootstrapProtocol"/>.</para>
-/// <para><b>Once one node has probed another, the two cannot bootstrap different lists.</b> Suppose that node A probed node B, and committed to its member list
-/// in the same round. Node B reported the same list as node A, so any different choice by B must come later. Node B also learned about node A from the probe.
-/// Before committing to a different list, node B must probe all known nodes, including node A. Node A still reports the original list, so node B never gets the
-/// agreement that it needs. ADR 10 has the full argument and its limits.</para>
+/// <para>In each round, a node probes the nodes listed in DNS, the nodes it has met before, and the nodes that have probed it. Each probed node responds with
+/// the list of initial members that it proposes, called its <em>choice</em>. If any known node has committed to a choice, this node adopts the same choice. If
+/// no node has committed yet, this node sorts the known nodes by name and chooses the first <see cref="Expect"/> nodes. A node commits to its choice (becomes
+/// <em>firm</em>) once all known nodes agree with that choice. A node counts only the responses to probe rounds that began after it made its choice. A node
+/// must commit to its choice before it runs <see cref="BootstrapProtocol"/>.</para>
+/// <para><b>Two nodes cannot bootstrap with different member lists once either has probed the other.</b> Suppose that node A probes node B, and commits to a
+/// member list in that same round. Node A commits only if B reported the same list, so B could choose a different list only after the probe. Node B also
+/// learned about node A from the probe. Before committing to a different list, node B must probe all known nodes, including node A. Node A keeps reporting its
+/// committed list, so node B can never get all nodes to agree on a different one. ADR 10 has the full argument and its limits.</para>
 /// </remarks>
 public sealed class PeerDiscovery
 {
@@ -54,7 +54,8 @@ public sealed class PeerDiscovery
     /// <summary>The number of initial members; 0 for a node that only joins.</summary>
     public int Expect => _expect;
 
-    /// <summary>Returns the initial members that this node has chosen and whether the choice is firm. Records the sender as a candidate.</summary>
+    /// <summary>Returns this node's proposed list of initial members, and whether this node has committed to the list. Records the sender as a
+    /// candidate.</summary>
     /// <param name="peerAddress">The sender's advertised peer address; may be empty.</param>
     public (Configuration? Choice, bool IsFirm) RespondToProbe(string sender, string peerAddress, long nowMs)
     {
@@ -69,7 +70,8 @@ public sealed class PeerDiscovery
         }
     }
 
-    /// <summary>Makes this node's choice of initial members permanent. Call this once the list is recorded in the data directory.</summary>
+    /// <summary>Makes this node's choice of initial members permanent. Call this method after the list of initial members has been written to the data
+    /// directory.</summary>
     public void Pin(Configuration initialMembers)
     {
         lock (_gate)
@@ -161,8 +163,8 @@ public sealed class PeerDiscovery
 
         if (_isFirm)
         {
-            // This node must abort its own bootstrap before it can join the existing cluster. Remember the cluster's members, because DNS may stop listing them
-            // during the abort.
+            // This node must abort its own bootstrap before it can join the existing cluster. Remember the existing cluster's members, because they may
+            // disappear from DNS while this node aborts its bootstrap.
             foreach (PeerInfo member in formed.Where(member => member.PeerAddress.Length > 0))
             {
                 _known[member.Name] = new DiscoveredPeer(member.PeerAddress, nowMs) { Node = member };
@@ -241,7 +243,8 @@ public sealed class PeerDiscovery
         return _isPinned || _dissentingRounds < MaxDissentingRounds ? new DiscoveryStep(DiscoveryAction.Bootstrap, DescribeFound(""), _choice) : Release();
     }
 
-    /// <summary>Withdraws this node's commitment to its list of initial members. The node keeps the list until the bootstrap is aborted.</summary>
+    /// <summary>Withdraws this node's commitment to its list of initial members. The withdrawn list remains this node's choice until the bootstrap is
+    /// aborted.</summary>
     private DiscoveryStep Release()
     {
         _isFirm = false;
@@ -310,7 +313,7 @@ public sealed class PeerDiscovery
         /// <summary>The node's last response; null if it was never probed.</summary>
         public PeerInfo? Node { get; init; }
 
-        /// <summary>Whether the node could be an initial member, according to its response.</summary>
+        /// <summary>True if the node's last probe response shows that it could be an initial member.</summary>
         public bool IsEligible => Node is { } node && IsCandidate(node);
 
         /// <summary>Whether the node was probed in the last round.</summary>
@@ -339,7 +342,7 @@ public enum DiscoveryAction
     Join,
 }
 
-/// <summary>The result of a round.</summary>
+/// <summary>The result of one round of discovery.</summary>
 /// <param name="Detail">The state of discovery in one sentence.</param>
 /// <param name="InitialMembers">Set for <see cref="DiscoveryAction.Bootstrap"/>.</param>
 /// <param name="Clients">Set for <see cref="DiscoveryAction.Join"/>: URLs of members.</param>

@@ -35,12 +35,12 @@ public sealed record PeerInfo
     /// <summary>The initial members that the node has chosen; null if the node has discovered too few nodes to choose.</summary>
     public Configuration? InitialMembers { get; init; }
 
-    /// <summary>True if the node has committed to its choice of <see cref="InitialMembers"/>. A node that has committed to a member list changes the list only
-    /// if other nodes disagree.</summary>
+    /// <summary>True if the node has committed to its choice of <see cref="InitialMembers"/>. After committing, a node changes its member list only if other
+    /// nodes disagree with the list.</summary>
     public bool IsFirm { get; init; }
 
-    /// <summary>The machine's addresses in the IP family (IPv4 or IPv6) that the node does not listen on. DNS may list an address even though the node does not
-    /// listen on it.</summary>
+    /// <summary>The machine's addresses on which the node does not listen, because they belong to the other IP family (IPv4 or IPv6). DNS may list an address
+    /// even though the node does not listen on it.</summary>
     public IReadOnlyList<string> UnboundAddresses { get; init; } = [];
 
     /// <summary>True if an operator has already added the probe's sender to this node's cluster, as a new or replacement learner.</summary>

@@ -10,7 +10,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
 {
     private const byte BodyVersion = 1;
 
-    /// <summary>The length of the smallest batch that can follow a frame's head.</summary>
+    /// <summary>The minimum length of a batch of log entries in a frame, in bytes.</summary>
     private const int MinBatchBytes = EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes;
 
     /// <summary>Decodes one frame. The message references the frame's memory.</summary>

@@ -3,7 +3,7 @@ using System.Buffers.Binary;
 namespace RaftStore.Node.Codec;
 
 /// <summary>Reads the fields of a message in order. It never throws. A read past the end or an out-of-range value sets <see cref="IsBroken"/> and returns zero.
-/// The decoder checks the flag after reading all fields.</summary>
+/// The caller needs to check <see cref="IsBroken"/> only once, after reading all fields.</summary>
 internal ref struct FrameReader(ReadOnlyMemory<byte> message)
 {
     /// <summary>The largest index, term, time or offset accepted. The limit is about half of <see cref="long.MaxValue"/>, so adding a count or a length cannot
@@ -59,7 +59,7 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> message)
         return IsBroken ? 0 : value;
     }
 
-    /// <summary>Reads an index with its term. The term must be 0 if and only if the index is 0.</summary>
+    /// <summary>Reads a log entry's index and term. The index and the term must be either both zero or both nonzero.</summary>
     public EntryId Entry()
     {
         EntryId value = new(Number(), Number());

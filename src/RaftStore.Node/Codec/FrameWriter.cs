@@ -63,7 +63,7 @@ internal ref struct FrameWriter
     /// <summary>Completes the frame with lengths and checksum.</summary>
     public readonly PeerFrame Finish() => Finish([]);
 
-    /// <summary>Completes the frame. The batches follow the frame's head and are sent unchanged.</summary>
+    /// <summary>Completes the frame. The batches of log entries are sent unchanged, after the fields written so far.</summary>
     public readonly PeerFrame Finish(ImmutableArray<EntryBatch> batches)
     {
         Invariant.Check(_position == _head.Length, $"a frame's head of {_head.Length} bytes was filled up to {_position}");

@@ -8,8 +8,8 @@ namespace RaftStore.Node.Codec;
 [UnconditionalSuppressMessage("Trimming", "IL2091", Justification = "The model's serializers are made at compile time and reflect over nothing.")]
 public static class ProtobufMessages
 {
-    /// <summary>True if a field occurs at most <paramref name="max"/> times. Call this method before parsing, because each two-byte occurrence of a field can
-    /// make the parser allocate a hundred bytes.</summary>
+    /// <summary>True if a field occurs at most <paramref name="max"/> times. Check this before parsing untrusted input: a field can take just two bytes on the
+    /// wire, yet make the parser allocate a hundred.</summary>
     public static bool HasAtMost(int max, int field, ReadOnlySpan<byte> message)
     {
         int count = 0;

@@ -11,11 +11,11 @@ namespace RaftStore.Node.Corruption;
 internal sealed class CorruptionChecker(LoopContext context, Applier applier) : LoopComponent
 {
     /// <summary>How often each member reports its hash, even if the hash has not changed. Periodic reports ensure that hashes are compared even after a lost
-    /// message or a reconnect, and while the cluster is idle. The reports cost a few dozen bytes per second per member.</summary>
+    /// message or a reconnect, and while the cluster is idle. Hash reports cost a few dozen bytes per second per member.</summary>
     private const int ReportMs = 1000;
 
-    /// <summary>The maximum number of applied indexes for which reported hashes are kept. The limit is twice the number of hashes that a node keeps, to leave
-    /// room for reports from members that are ahead.</summary>
+    /// <summary>The maximum number of applied indexes for which reported hashes are kept. The limit is twice the number of a node's own recorded hashes,
+    /// because other members may report indexes that this node has not reached yet.</summary>
     private const int MaxIndexes = 2 * KvStore.MaxRecordedHashes;
 
     private readonly SortedDictionary<long, HashVotes> _votes = [];
@@ -59,7 +59,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         KvView view = store.Current;
         if (view.AppliedIndex > 0 && view.AppliedIndex == _appliedAtReport)
         {
-            // The cluster is idle, so every up-to-date member has the same applied index as this node.
+            // Report the current hash: the cluster is idle, so up-to-date members are at the same applied index and can compare it.
             Broadcast(new StateHash(view.AppliedIndex, view.Hash), wantsResponse: false);
         }
         else if (store.RecordedHashes is { Count: > 0 } recorded)

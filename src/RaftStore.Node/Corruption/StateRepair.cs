@@ -6,17 +6,18 @@ namespace RaftStore.Node.Corruption;
 
 /// <summary>Records on disk that this node is quarantined (the quarantine mark), and replaces the node's state with the leader's. Event loop only.</summary>
 /// <remarks> When a repair begins, the node finishes the current batch and then stops applying entries. The leader sends a snapshot that includes at least
-/// every entry that this node has applied. The snapshot replaces the state, and applying resumes. The log, term and vote are never touched, so this node keeps
-/// acknowledging and voting. The snapshot request does not use <see cref="PeerRpc"/>, because the response has many chunks. The request is repeated if the
-/// leader changes or no chunk arrives for a while. The quarantine mark is removed last, once the leader's snapshot is durable and loaded. After a crash at any
-/// point, the node is either still quarantined or fully repaired.
+/// every entry that this node has applied. The node replaces its state with the snapshot, and resumes applying entries. The log, term and vote are never
+/// touched, so this node keeps acknowledging and voting. The snapshot request does not use <see cref="PeerRpc"/>, because the response has many chunks. The
+/// request is repeated if the leader changes or no chunk arrives for a while. The quarantine mark is removed last, once the leader's snapshot is durable and
+/// loaded. After a crash at any point, the node is either still quarantined or fully repaired.
 /// </remarks>
 internal sealed class StateRepair : LoopComponent
 {
-    /// <summary>If no chunk arrives for this long, the request is resent. The request may have been lost, or the leader's disk may have been full.</summary>
+    /// <summary>If no snapshot chunk arrives for this long, the snapshot is requested again. The snapshot request may have been lost, or the leader may have
+    /// had no disk space for a snapshot.</summary>
     private const long RequestRetryMs = 5000;
 
-    /// <summary>If no chunk arrives for this long, applying resumes and the repair restarts with a later snapshot.</summary>
+    /// <summary>If no snapshot chunk arrives for this long, the node resumes applying entries and restarts the repair with a newer snapshot.</summary>
     private const long RestartMs = 30_000;
 
     /// <summary>How long to wait before writing the quarantine mark again if the disk was full.</summary>
@@ -168,7 +169,8 @@ internal sealed class StateRepair : LoopComponent
         }
     }
 
-    /// <summary>True if a chunk belongs to the repair. A repair's chunks must not reach the Raft core, which already has the snapshot's entries.</summary>
+    /// <summary>True if a chunk belongs to the repair. Chunks of a repair snapshot must bypass the Raft core, because the core already has the entries that the
+    /// snapshot covers.</summary>
     private bool IsForRepair(InstallSnapshot chunk)
     {
         RaftNode core = _context.Core;
@@ -238,7 +240,7 @@ internal sealed class StateRepair : LoopComponent
         }
     }
 
-    /// <summary>Handles the result of writing the quarantine mark. The write fails if the disk is full.</summary>
+    /// <summary>Handles the result of writing the quarantine mark. Writing the mark fails if the disk is full.</summary>
     private void Handle(QuarantineMarkedEvent marked)
     {
         _isMarking = false;

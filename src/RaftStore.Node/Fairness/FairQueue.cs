@@ -8,8 +8,8 @@ namespace RaftStore.Node.Fairness;
 /// multiplied by the number of queues that its client occupies, so more connections do not give a client a larger share.</remarks>
 internal sealed class FairQueue
 {
-    /// <summary>Bits in a queue number. If 500 other connections are busy, a connection has a 0.2 % chance of sharing all its queues with them. The chance of
-    /// sharing all queues with one particular connection is below 1e-13.</summary>
+    /// <summary>Bits in a queue number. If 500 other connections are busy, a connection has a 0.2 % chance of sharing all its queues with them. The chance that
+    /// two given connections are hashed to exactly the same queues is below 1e-13.</summary>
     private const int QueueBits = 13;
 
     private const int HandSize = 4;
@@ -104,8 +104,8 @@ internal sealed class FairQueue
         }
     }
 
-    /// <summary>Of equally short queues, the first one is chosen. A connection with one request at a time thus stays in the queue that was charged for its
-    /// earlier requests.</summary>
+    /// <summary>Returns the connection's shortest queue, or the first of them if there is a tie. A connection that sends one request at a time keeps using the
+    /// same queue, so it cannot escape the cost of its earlier requests.</summary>
     private FlowQueue ShortestQueue(int connection)
     {
         FlowQueue? shortest = null;
@@ -127,7 +127,7 @@ internal sealed class FairQueue
         ChangeClient(request.Flow.Client, waiting: sign, queues: 0);
     }
 
-    /// <summary>Schedules a queue's first request. The queue then counts as occupied by the client that sent the request.</summary>
+    /// <summary>Schedules a queue's first request. The client that sent the first request now counts as occupying this queue.</summary>
     private void Activate(FlowQueue queue)
     {
         queue.Owner = queue.First.Flow.Client;
@@ -145,7 +145,7 @@ internal sealed class FairQueue
         }
     }
 
-    /// <returns>The number of queues that the client now occupies.</returns>
+    /// <returns>How many queues the client occupies after the change.</returns>
     private int ChangeClient(string client, int waiting, int queues)
     {
         ref ClientQueueUsage load = ref CollectionsMarshal.GetValueRefOrAddDefault(_clients, client, out _);
@@ -171,11 +171,11 @@ internal sealed class FairQueue
         /// <summary>The client that sent the queue's most recently scheduled request.</summary>
         public string? Owner { get; set; }
 
-        /// <summary>The factor by which this queue's request costs are multiplied. The factor is the number of queues that the client occupied when this queue
-        /// was last scheduled.</summary>
+        /// <summary>The factor by which this queue's request costs are multiplied. Each time this queue is scheduled, its weight is set to the number of queues
+        /// that its client occupies.</summary>
         public int Weight { get; set; }
 
-        /// <summary>The virtual start time of the first request.</summary>
+        /// <summary>The virtual start time of the request at the head of this queue.</summary>
         public long Start { get; set; }
 
         /// <summary>The virtual finish time of the last request dispatched from this queue.</summary>

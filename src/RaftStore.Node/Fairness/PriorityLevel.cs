@@ -10,11 +10,11 @@ namespace RaftStore.Node.Fairness;
 public readonly record struct PriorityLevelStats(long Seats, long UsedSeats, int Waiting, long Queued, long Rejected, TimeSpan Waited);
 
 /// <summary>Limits the concurrency of one kind of work. The limit is counted in seats (concurrency slots), and each running request holds one or more seats.
-/// Requests over the limit wait in a <see cref="FairQueue"/>. A request starts if at least one seat is free, even if it needs several. While the queue is
-/// empty, starting and finishing a request needs no lock and no allocation. Thread-safe.</summary>
-/// <remarks>Running writes finish together in a group commit, so even the first queued request would wait for most of a commit. To avoid waiting for a commit,
-/// a cheap request at the head of the queue may exceed the concurrency limit by a small reserve. The FQ-CoDel packet scheduler (RFC 8290) gives a similar
-/// priority to senders with little traffic.</remarks>
+/// Requests over the limit wait in a <see cref="FairQueue"/>. A request can start as soon as one seat is free, even if the request needs several seats. While
+/// the queue is empty, starting and finishing a request needs no lock and no allocation. Thread-safe.</summary>
+/// <remarks>Writes release their seats all at once when their group commit completes, so even the first queued request could wait almost a whole commit. To
+/// avoid that wait, a cheap request at the head of the queue may use a small reserve of seats above the concurrency limit. The FQ-CoDel packet scheduler (RFC
+/// 8290) gives a similar priority to senders with little traffic.</remarks>
 public sealed class PriorityLevel : IDisposable
 {
     /// <summary>The extra capacity reserved for cheap requests is the concurrency limit divided by this number.</summary>
@@ -51,14 +51,14 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>The name in metrics and messages.</summary>
     public string Name { get; }
 
-    /// <summary>The maximum number of waiting requests. The default is the same as for <see cref="NodeOptions.MaxWaiters"/>.</summary>
+    /// <summary>The maximum number of waiting requests. This limit has the same default value as <see cref="NodeOptions.MaxWaiters"/>.</summary>
     public int MaxWaiting { get; init; } = 100_000;
 
     /// <summary>The maximum memory of the waiting requests, in bytes.</summary>
     public long MaxWaitingBytes { get; init; } = long.MaxValue;
 
-    /// <summary>A less urgent level that competes for the CPU. The background level is throttled when it has waiting requests and this level's latency is
-    /// high.</summary>
+    /// <summary>A less urgent priority level that competes with this one for the CPU. If the background level has waiting requests, it is throttled whenever
+    /// this level's latency is high.</summary>
     public PriorityLevel? Background { get; init; }
 
     /// <summary>True if a new request need not wait.</summary>
@@ -82,10 +82,10 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>The current time on a monotonic clock, in microseconds since approximately 1970.</summary>
     internal long NowUs => _startedUs + (_time.GetElapsedTime(_startedTimestamp).Ticks / TimeSpan.TicksPerMicrosecond);
 
-    /// <summary>The effective seat limit. The limit is halved while the level is throttled, so that the level never occupies all processors.</summary>
+    /// <summary>The effective seat limit. While this priority level is throttled, its seat limit is halved to leave some processors free.</summary>
     private long Limit => _pacer.IsPacing ? (_limit.Seats + 1) / 2 : _limit.Seats;
 
-    /// <summary>Takes seats without waiting. If no seat is free, await a <see cref="QueuedRequest"/>.</summary>
+    /// <summary>Takes seats without waiting. If no seat is free, the caller should await a <see cref="QueuedRequest"/> instead.</summary>
     /// <remarks>Concurrent calls may all succeed and together exceed the concurrency limit. A small excess is harmless, because the concurrency limit is
     /// approximate.</remarks>
     public bool TryTake(long cost, out ConcurrencyPermit seats)
@@ -125,8 +125,8 @@ public sealed class PriorityLevel : IDisposable
                 FairQueue.FlowQueue? queue = _fairQueue.MostExpensiveQueue(needsBytes: _fairQueue.Count <= MaxWaiting);
                 if (queue is null)
                 {
-                    // No waiting request can be rejected, because part of each response has already been sent. The queue still cannot grow without bound,
-                    // because the number of streams and connections is limited.
+                    // Every waiting request has already sent part of its response, so none can be rejected. The limits on streams and connections still bound
+                    // the length of the queue.
                     break;
                 }
 
@@ -134,7 +134,8 @@ public sealed class PriorityLevel : IDisposable
                 Reject(_fairQueue.Drop(queue, isFirst: false), QueueRejection.QueueFull, backlogUs, request.ArrivedUs);
             }
 
-            // Interlocked.Exchange is a full memory barrier: either Release sees this request, or Dispatch sees the released seats.
+            // Interlocked.Exchange is a full memory barrier, which prevents a lost wake-up. Either a concurrent Release sees this request waiting, or the
+            // Dispatch call below sees the released seats.
             Interlocked.Exchange(ref _waiting, _fairQueue.Count);
             Dispatch(request.ArrivedUs);
             if (!_isSweeping)
@@ -163,8 +164,8 @@ public sealed class PriorityLevel : IDisposable
         }
     }
 
-    /// <summary>Releases a long read's permit at the end of its time slice. While this priority level is throttled, the permit is released only after a
-    /// pause.</summary>
+    /// <summary>Releases a long read's permit at the end of its time slice. If this priority level is throttled, the release is delayed, so that the seats stay
+    /// idle for a while.</summary>
     internal void EndTimeSlice(ConcurrencyPermit seats, long ranUs, long extraCost)
     {
         TimeSpan pause;
@@ -179,7 +180,7 @@ public sealed class PriorityLevel : IDisposable
             return;
         }
 
-        // The timer queue keeps the timer alive until it has fired.
+        // No reference to the timer is needed, because the runtime keeps it alive until it fires.
         _ = _time.CreateTimer(_ => Release(seats, isSample: false, extraCost), state: null, pause, Timeout.InfiniteTimeSpan);
     }
 
@@ -231,7 +232,7 @@ public sealed class PriorityLevel : IDisposable
         Resume(request);
     }
 
-    /// <summary>Rejects the requests that have waited too long, even if no seat is released.</summary>
+    /// <summary>Runs periodically to reject requests that have waited too long, so that timeouts work even while no request finishes.</summary>
     private void Sweep()
     {
         lock (_gate)

@@ -114,6 +114,6 @@ public readonly struct ConcurrencyPermit
 
     /// <summary>Gives the seats back. Call this exactly once.</summary>
     /// <param name="isSample">True if the request's latency reflects the cluster's load, and should be used to adapt the limit.</param>
-    /// <param name="extraCost">The request's cost beyond its initial estimate. The extra cost delays later requests in the same queue.</param>
+    /// <param name="extraCost">How much more the request cost than was first estimated. The extra cost delays later requests in the same queue.</param>
     public void Release(bool isSample, long extraCost = 0) => _level?.Release(this, isSample, extraCost);
 }

@@ -31,7 +31,7 @@ public static class HandshakeRules
     /// <summary>The longest client address, in characters.</summary>
     public const int MaxClientAddressLength = 1024;
 
-    /// <summary>The maximum number of characters to show from a refusal reason. The text comes from an untrusted peer.</summary>
+    /// <summary>The maximum number of characters to show from a refusal reason. The reason is truncated because it comes from an untrusted peer.</summary>
     public const int MaxReasonLength = 1024;
 
     /// <summary>Creates the request that opens a channel to a member.</summary>
@@ -173,15 +173,15 @@ public static class HandshakeRules
             return Refuse(self, HandshakeRefusal.Removed, $"{request.SenderName} (id {senderId}) was removed from cluster {self.Cluster}");
         }
 
-        // An unknown sender with the right cluster id may be a new member, because this node's log may be behind.
+        // An unknown sender with the right cluster id may be a new member that this node has not learned about yet.
         Member? sender = members.Find(senderId);
         if (senderId.IsNone || senderId == self.Id || (sender is not null && !string.Equals(sender.Name, request.SenderName, StringComparison.Ordinal)))
         {
             return Refuse(self, HandshakeRefusal.Sender, $"cluster {self.Cluster} has no other member {request.SenderName} with the id {request.SenderId}");
         }
 
-        // A node accepts only a few connections from senders that are not in its member list. Refuse an unlisted read replica, to keep room for an unlisted
-        // leader.
+        // A node accepts only a few connections from senders that are not in its member list. Refuse unknown read replicas, so that those few connections stay
+        // available for a leader that this node does not know yet.
         if (sender is null && request.IsReadReplica)
         {
             return Refuse(self, HandshakeRefusal.Forming, $"{self.Name} has not applied the entry that adds {request.SenderName} yet");

@@ -7,11 +7,12 @@ namespace RaftStore.Node.Jobs;
 /// are no writes, the leader appends empty entries until all history has expired. Event loop only.</summary>
 internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
-    /// <summary>The interval between entries that only drop history. An entry drops history in proportion to the time since the previous entry, capped at 32
-    /// ms. Appending entries less often than every 32 ms would slow down compaction.</summary>
+    /// <summary>The interval between the empty log entries that drive compaction. The more time has passed since the previous entry, the more history an entry
+    /// may compact, but only up to 32 ms are counted. An interval longer than 32 ms would therefore slow down compaction.</summary>
     private const int DropIntervalMs = 32;
 
-    /// <summary>The minimum interval between entries that only advance the time. Expired history may be compacted up to a second late.</summary>
+    /// <summary>The minimum interval between the empty log entries that advance the cluster time. Expired history may be compacted up to a second
+    /// late.</summary>
     private const int TimeIntervalMs = 1000;
 
     private long _seenIndex = -1;
@@ -21,7 +22,7 @@ internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, A
     {
         if (applier.Last.Index != _seenIndex)
         {
-            // Every applied entry drops expired history, so restart the wait for the next empty entry.
+            // Any applied entry compacts expired history, so postpone the next empty entry.
             _seenIndex = applier.Last.Index;
             _seenMs = context.NowMs;
             return;

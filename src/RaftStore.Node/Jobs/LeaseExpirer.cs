@@ -15,8 +15,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     /// leases expire at once.</summary>
     private const int MinWork = 16;
 
-    /// <summary>If expiry is overdue, an entry may expire more leases and keys: one more for every <see cref="OverdueMsPerWork"/> milliseconds of
-    /// delay.</summary>
+    /// <summary>For every <see cref="OverdueMsPerWork"/> milliseconds that expiry is overdue, a log entry may expire one additional lease or key.</summary>
     private const int OverdueMsPerWork = 8;
 
     private long _seenIndex = -1;
@@ -36,7 +35,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
         }
 
         // Estimate the current cluster time: take the last applied entry's timestamp, and add the time that has passed since that entry was applied. If the
-        // estimate is too low, leases merely expire later.
+        // estimated cluster time is too early, leases merely expire later.
         long idleMs = context.NowMs - _seenMs;
         long overdueMs = applier.ClusterTimeMs + idleMs - store.ExpiryMs(context.Core.Term);
         if (overdueMs >= 0 || (store.HasLeases && idleMs >= TimeIntervalMs))

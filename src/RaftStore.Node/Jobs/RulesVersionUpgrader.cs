@@ -3,9 +3,9 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Asks the members which <see cref="RulesVersion"/> they support. On the leader of a new cluster, this job also raises the rules version to
-/// <see cref="NodeOptions.BootstrapRulesVersion"/>. Only an operator raises the version further, because doing so prevents a downgrade. Event loop
-/// only.</summary>
+/// <summary>Asks the members which <see cref="RulesVersion"/> they support. In a new cluster, the leader also raises the rules version to
+/// <see cref="NodeOptions.BootstrapRulesVersion"/>. Later upgrades of the rules version are left to an operator, because they prevent a downgrade to an older
+/// build. Event loop only.</summary>
 /// <remarks>The rules version is raised only if all members, including learners, respond to the same poll. Responses to earlier polls do not count, because a
 /// member may have been downgraded since. A read replica that does not respond is ignored.</remarks>
 internal sealed class RulesVersionUpgrader(LoopContext context, PeerRpc rpc, JobProposer proposer) : LoopComponent

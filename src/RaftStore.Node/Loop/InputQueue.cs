@@ -8,8 +8,8 @@ namespace RaftStore.Node.Loop;
 /// pending work is already limited.</summary>
 internal sealed class InputQueue(NodeOptions options)
 {
-    /// <summary>Maximum bytes of waiting frames: eight peers with a full window of 8 MiB each. Further frames are dropped, and the protocol treats them as
-    /// lost.</summary>
+    /// <summary>The maximum total size of the queued frames: enough for eight peers with 8 MiB in flight each. Frames beyond this limit are dropped, as if the
+    /// network had lost them.</summary>
     public const long MaxFrameBytes = 64L << 20;
 
     /// <summary>The maximum number of queued status, admin and capture requests.</summary>
@@ -168,8 +168,8 @@ internal sealed class InputQueue(NodeOptions options)
     }
 
     /// <summary>Waits until there is input, the queue is stopped, or the time is up. Event loop only.</summary>
-    /// <param name="forReads">True to wake up for new reads too. Pass false while a ReadIndex request is pending, because new reads must wait for that request
-    /// anyway.</param>
+    /// <param name="forReads">True if a new read request should also end the wait. Pass false while a ReadIndex request is pending, because new reads must wait
+    /// for that request anyway.</param>
     /// <returns>True if there is input.</returns>
     public bool Wait(int timeoutMs, bool forReads = true)
     {

@@ -2,7 +2,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Writes forwarded by another member. <c>Refusal</c> is set if the input queue has no room for the writes.</summary>
+/// <summary>Writes forwarded by another member. If the input queue has no room for the writes, <c>Refusal</c> holds the reason for refusing them.</summary>
 internal sealed record ForwardedWritesInput(ForwardRequest Request, RefusalReason Refusal);
 
 /// <summary>The log writer has finished a request.</summary>
@@ -14,7 +14,7 @@ internal sealed record PeerConnectionChange(NodeId Peer, PeerChannel Channel, bo
 /// <summary>All connections from a peer have ended.</summary>
 internal sealed record PeerDisconnectedInput(NodeId Peer);
 
-/// <summary>There is evidence that a peer's process has ended.</summary>
+/// <summary>Reports that a peer's process appears to have ended.</summary>
 internal sealed record PeerDownInput(NodeId Peer);
 
 /// <summary>Reports whether the process is low on memory.</summary>
@@ -26,7 +26,7 @@ internal sealed record StateCaptureInput(TaskCompletionSource<CapturedState?> Co
 /// <summary>A local request for the status of all members.</summary>
 internal sealed record ClusterStatusInput(TaskCompletionSource<ClusterView> Completion, long DeadlineMs);
 
-/// <summary>A local request for the newest rules version of each member that responds.</summary>
+/// <summary>A local request to ask each member for the newest rules version that it supports.</summary>
 internal sealed record RulesVersionsInput(TaskCompletionSource<IReadOnlyDictionary<NodeId, RulesVersion>?> Completion);
 
 /// <summary>A local request for a membership change, a leadership transfer or a repair.</summary>

@@ -75,7 +75,7 @@ public sealed class LogFetchWorker
         }
         catch (DataDirectoryException damage)
         {
-            // Damage here is not fatal: the entries are already applied, so a new snapshot makes them unnecessary.
+            // Damage to old log entries is not fatal: they are already applied, so a new snapshot makes them unnecessary.
             _inputs.AddEvent(new DamagedLog(request.UpTo, damage.Diagnosis));
             _inputs.AddEvent(new LogFetchResponse(request, null, [], request.UpTo));
         }

@@ -6,12 +6,12 @@ internal sealed class LogState
     /// <summary>The overhead of one log record: the record header, the batch header and padding.</summary>
     private const int RecordOverheadBytes = 128;
 
-    /// <summary>The cap on the write size that <see cref="RecordShortfall"/> records, in bytes. Without this limit, a single huge write that did not fit in the
-    /// log could block small writes for a long time.</summary>
+    /// <summary>The cap on the write size that <see cref="RecordShortfall"/> records, in bytes. Without the cap, one huge write that did not fit could make the
+    /// disk count as full for a long time, even for small writes.</summary>
     private const long MaxShortfallBytes = 1 << 20;
 
-    /// <summary>The disk counts as nearly full once the log can grow by only this many segments. The remaining segments hold the entries that arrive while a
-    /// snapshot is being written.</summary>
+    /// <summary>The disk counts as nearly full once the log can grow by only this many segments. The log needs these last segments for the entries that arrive
+    /// while a snapshot is being written.</summary>
     private const int SegmentsAhead = 4;
 
     private readonly LogWriter _writer;
@@ -56,7 +56,7 @@ internal sealed class LogState
     /// <summary>The durations of the last writes.</summary>
     public SyncLatencyWindow SyncLatencyWindow { get; } = new();
 
-    /// <summary>True while the log's thread is preallocating space. Entries that do not fit in the log yet can wait for the new space.</summary>
+    /// <summary>True while the log's thread is preallocating space. Entries that do not fit in the log yet can wait until the preallocation finishes.</summary>
     public bool IsPreallocating { get; private set; }
 
     /// <summary>True if the log has space for the pending writes plus this many bytes, without using the reserve. More space may be available once the pending
@@ -87,13 +87,13 @@ internal sealed class LogState
         return count;
     }
 
-    /// <summary>Records the size of a write that was too large for the log's free space, even with no other writes pending. The disk then counts as full until
-    /// a write of that size would fit in the log.</summary>
+    /// <summary>Records the size of a write that did not fit in the log, although no other writes were pending. The disk counts as full until the log has space
+    /// for the recorded size.</summary>
     public void RecordShortfall(long bytes) => _shortfallBytes = Math.Max(_shortfallBytes, Math.Min(bytes, MaxShortfallBytes));
 
     /// <summary>Maximum log space that a batch or command of the given length may take.</summary>
-    /// <remarks>Each log record has a header. If a record does not fit in the current segment, the rest of the segment is wasted. To allow for the wasted
-    /// space, a large record counts as twice its length. Small records waste so little space that the log's reserve covers it.</remarks>
+    /// <remarks>Each log record has a header. If a record does not fit in the current segment, the rest of the segment is wasted. To allow for waste at the end
+    /// of a segment, a large record counts as twice its length. The log's reserve covers the little space that small records waste.</remarks>
     public static long CostOf(long bytes) => RecordOverheadBytes + (bytes > EntryBatch.SealBytes ? 2 * bytes : bytes);
 
     /// <summary>Passes a request to the log's thread and returns at once.</summary>
@@ -137,11 +137,11 @@ internal sealed class LogState
     /// <summary>Polls the free space. Each completed log write reports the free space, but no such reports arrive while the node refuses all writes.</summary>
     public void RefreshSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
 
-    /// <summary>A lower bound on the log bytes that a new snapshot would free. One segment is subtracted from the log's length, because only whole segments can
-    /// be deleted.</summary>
+    /// <summary>The minimum number of log bytes that could be deleted after a new snapshot. One segment is subtracted from the log's length, because only whole
+    /// segments can be deleted.</summary>
     public long PurgeableBytes => Math.Max(0, LengthBytes - _writer.SegmentBytes);
 
-    /// <summary>Keeps this many bytes free for snapshots. If the disk is nearly full, the log also releases its spare space.</summary>
+    /// <summary>Keeps this many bytes free for snapshots. If the disk is nearly full, the log also returns its unused space to the file system.</summary>
     public void LeaveFree(long neededBytes)
     {
         long freeBytes = _writer.FreeBytes;
@@ -154,7 +154,7 @@ internal sealed class LogState
     /// <summary>Entries after this index can be read from disk.</summary>
     public long BaseIndex => _writer.Reader.Base.Index;
 
-    /// <summary>Deletes the retained log segments that the snapshot at <paramref name="index"/> covers. Keeps all entries after the index
+    /// <summary>Deletes log segments that were kept for followers, if the snapshot at <paramref name="index"/> covers them. Keeps all entries after the index
     /// <paramref name="neededAfter"/>.</summary>
     public void Release(long index, long neededAfter) => _writer.RequestPurge(index, neededAfter);
 
@@ -162,7 +162,7 @@ internal sealed class LogState
     /// followers.</summary>
     public void Purge(long index, long neededAfter)
     {
-        // Pending requests may report the log's length from before the purge. Ignore the outdated length, which would trigger another snapshot.
+        // Pending requests may report the log's length from before the purge. Ignore such reports, because the old log length would trigger another snapshot.
         _purgedAfter = _newest;
         LengthBytes = 0;
         _writer.RequestPurge(index, neededAfter);

@@ -63,7 +63,7 @@ internal sealed class LoopContext
     /// <summary>True if this node's spans have a listener.</summary>
     public bool IsTracing => Options.Observer?.Tracing?.HasListeners() == true;
 
-    /// <summary>Continues the trace of another member's request; null if this node has tracing off.</summary>
+    /// <summary>Continues the trace of another member's request. Returns null if tracing is disabled on this node.</summary>
     public RequestTrace? ContinueTrace(ActivityContext parent) =>
         IsTracing ? new RequestTrace(Options.Observer!.Tracing!, parent, Core.Configuration.Find(Self)?.Name) : null;
 
@@ -80,10 +80,10 @@ internal sealed class LoopContext
         }
     }
 
-    /// <summary>Counts a caller that has stopped waiting. The input queue is updated at the end of the iteration.</summary>
+    /// <summary>Counts a caller that has stopped waiting. The caller's slot in the input queue is freed at the end of the iteration.</summary>
     public void ReleaseWaiter() => _releasedWaiters++;
 
-    /// <summary>Releases a write's bytes. The input queue is updated at the end of the iteration.</summary>
+    /// <summary>Releases a write's bytes. The bytes count against the input queue's limit until the end of the iteration.</summary>
     public void ReleaseBytes(WriteWaiter write)
     {
         _releasedBytes += write.HeldBytes;

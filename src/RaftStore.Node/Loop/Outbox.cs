@@ -3,7 +3,7 @@ using RaftStore.Node.Codec;
 namespace RaftStore.Node.Loop;
 
 /// <summary>Sends messages to the other members. Event loop only.</summary>
-/// <param name="sendFailed">Called with the receiver of each frame that was not sent.</param>
+/// <param name="sendFailed">Called with the destination node whenever a frame cannot be sent.</param>
 internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, Counters counters, Action<NodeId> sendFailed)
 {
     /// <summary>Sends a message.</summary>
@@ -15,7 +15,7 @@ internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, Counte
     }
 
     /// <summary>Sends a frame.</summary>
-    /// <returns>False if the frame was certainly not sent.</returns>
+    /// <returns>False if the frame was dropped. A result of true does not guarantee delivery.</returns>
     public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
     {
         if (transport.Send(to, channel, frame))

@@ -46,9 +46,9 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
         }
     }
 
-    /// <summary>Deduplicates a request that must not be executed twice. If a duplicate request were executed, it could fail and hide the success of the
-    /// original.</summary>
-    /// <returns>False for a duplicate. A duplicate request gets the original request's response as soon as that response is ready.</returns>
+    /// <summary>Deduplicates a request that must not be executed twice. If a duplicate were executed and failed, the sender might not learn that the original
+    /// request had succeeded.</summary>
+    /// <returns>False for a duplicate. A duplicate is answered with the response to the original request, once that response is ready.</returns>
     public bool TryAccept(PeerRpcRequest request)
     {
         if (_accepted.Exists(other => IsSame(other, request.From, request.Id)))
@@ -70,8 +70,8 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
     }
 
     /// <summary>Sends the response to an accepted request.</summary>
-    /// <param name="remember">True to cache the response for duplicates. Pass false if the request had no effect, so that a duplicate is executed like a new
-    /// request.</param>
+    /// <param name="remember">True to cache the response, so that it can be resent if the request arrives again. Pass false if the request had no effect and
+    /// can safely be executed again.</param>
     public void Respond(PeerRpcResponse response, bool remember)
     {
         if (remember)

@@ -33,7 +33,7 @@ internal sealed class RequestIdGenerator
         return first;
     }
 
-    // The upper half has only 30 bits, so that the whole id is in the range that FrameDecoder accepts.
+    // Use only 30 bits of an id's upper half, because FrameDecoder rejects larger ids.
     private void NextRun()
     {
         _random = Mix(_random);

@@ -1,6 +1,6 @@
 namespace RaftStore.Node.Loop;
 
-/// <summary>How long the last 1,024 log writes took. Event loop only.</summary>
+/// <summary>Tracks the durations of the last 1,024 log writes. Event loop only.</summary>
 internal sealed class SyncLatencyWindow
 {
     private const int Length = 1024;

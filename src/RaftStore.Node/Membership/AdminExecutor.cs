@@ -8,8 +8,8 @@ namespace RaftStore.Node.Membership;
 /// member being repaired. If an earlier change is in progress, a new change is retried until its deadline. Event loop only.</summary>
 internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepair repair) : LoopComponent
 {
-    /// <summary>The maximum number of tasks. At the limit, requests from other members are refused. Admin requests are rare, so a low limit is
-    /// enough.</summary>
+    /// <summary>The maximum number of admin tasks in progress. While this many tasks are in progress, requests from other members are refused. Admin requests
+    /// are rare, so a low limit is enough.</summary>
     private const int MaxTasks = 64;
 
     private readonly List<AdminTask> _tasks = [];
@@ -74,8 +74,9 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
         }
     }
 
-    /// <summary>Handles another member's request. A repair must be addressed to this node. A membership change or a leadership transfer runs only if this node
-    /// is the leader of the request's term. In a later term, the sender may already have resent the request to another leader.</summary>
+    /// <summary>Handles another member's request. A repair runs only if this node is the member to be repaired. A membership change or a leadership transfer
+    /// runs only if this node is the leader of the request's term. A request from an earlier term is not executed, because the sender may already have resent
+    /// it to another leader.</summary>
     private void Handle(AdminRequest request)
     {
         if (!rpc.TryAccept(request))
@@ -85,7 +86,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
 
         if (request.Action is MembershipAction && request.Term <= _termAtStart)
         {
-            // The outcome is unknown: before its restart, this node may have been the leader and started the change.
+            // This node may have started the membership change as leader before it restarted, so the outcome is unknown.
             Respond(request, new AdminOutcome(AdminResult.Unknown, NodeId.None));
             return;
         }
@@ -123,8 +124,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
                 End(task, outcome: null);
                 break;
             case MembershipAction { Change.HasPlacement: true } when context.Rules < RulesVersion.V5:
-                // Older builds cannot decode a placement, so wait for rules version 5. The sender has already applied the upgrade to version 5, so this node
-                // will apply it soon.
+                // Wait for rules version 5, because older builds cannot decode zones, leader priorities or read replicas. The wait is short, because the
+                // request's sender has already applied the upgrade to version 5.
                 RetryLater(task);
                 break;
             case MembershipAction change:
@@ -218,8 +219,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
         _ => throw new NotSupportedException($"Unknown stage {task.Stage}."),
     };
 
-    // A change is finished once this node has applied its entry and the configuration is no longer joint. If the term ends first, the outcome is unknown: a
-    // later leader may or may not keep the entry.
+    // A change is finished once this node has applied its entry and the configuration is no longer joint. If the term ends before the change is finished, the
+    // outcome is unknown: a later leader may or may not keep the change's entry.
     private AdminOutcome? OutcomeOfChange(AdminTask task)
     {
         RaftNode core = context.Core;
@@ -252,8 +253,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
 
 /// <summary>An admin action that this node is executing. Event loop only.</summary>
 /// <param name="isRepeated">True if the request is a retry, and the leader of an earlier term may have executed it.</param>
-/// <param name="deadlineMs">When the caller stops waiting.</param>
-/// <param name="callback">Receives the outcome; null if nothing was done because this node is not the leader of the task's term.</param>
+/// <param name="deadlineMs">The time at which the caller stops waiting.</param>
+/// <param name="callback">Called with the outcome, or with null if the action was not executed because this node is not the leader of the task's term.</param>
 internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> callback)
 {
     public AdminAction Action { get; } = action;

@@ -50,7 +50,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
             }
             else if (leaderless.HasExpired && !pending.IsRepeated && pending.Action is not RepairAction)
             {
-                // Repairs are exempt: the quarantined member decides whether its repair can proceed.
+                // A repair request does not fail here for lack of a leader: the quarantined member decides whether its repair can proceed.
                 End(pending, new AdminOutcome(AdminResult.NoLeader, pending.Member));
             }
         }
@@ -81,8 +81,8 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
     }
 
-    /// <summary>Ends the waiting requests. <see cref="PeerRpc"/> and <see cref="AdminExecutor"/> stop before this component, so they have already ended the
-    /// running requests.</summary>
+    /// <summary>Ends the waiting requests. Requests in progress have already been ended by <see cref="PeerRpc"/> and <see cref="AdminExecutor"/>, which stop
+    /// before this component.</summary>
     public override void Stop()
     {
         while (_requests.Count > 0)
@@ -124,12 +124,12 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
     }
 
-    /// <summary>Handles a response. The outcome is null if the receiver did nothing because it is not the leader.</summary>
+    /// <summary>Handles a response. A null outcome means that the receiver is not the leader and did not execute the request.</summary>
     private void HandleOutcome(PendingAdminRequest pending, AdminOutcome? outcome)
     {
         if (outcome is not { } known)
         {
-            // Retry with the next leader.
+            // The receiver was not the leader, so retry the request after one heartbeat interval.
             pending.IsInProgress = false;
             pending.Sent = null;
             pending.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
@@ -179,16 +179,16 @@ internal sealed class PendingAdminRequest(AdminInput input)
     /// <summary>True while a node is executing the request.</summary>
     public bool IsInProgress { get; set; }
 
-    /// <summary>The request sent to another member; null if there is none.</summary>
+    /// <summary>The message that forwarded this request to another member; null if there is none.</summary>
     public AdminRequest? Sent { get; set; }
 
-    /// <summary>The term of the last attempt.</summary>
+    /// <summary>The term in which this request was last attempted.</summary>
     public long Term { get; set; }
 
     public long NotBeforeMs { get; set; }
 
-    /// <summary>The term of the last leader that was lost without responding to this request; 0 for none. The request is resent only to the leader of a later
-    /// term.</summary>
+    /// <summary>The most recent term whose leader was lost before it responded to this request; 0 if that has not happened. The request is resent only to the
+    /// leader of a later term.</summary>
     public long LostTerm { get; set; }
 
     /// <summary>True if a former leader may have executed the request.</summary>

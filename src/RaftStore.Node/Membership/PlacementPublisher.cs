@@ -4,8 +4,9 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Node.Membership;
 
 /// <summary>Publishes this node's zone and leader priority if the cluster configuration has other values. Needs rules version 5. Event loop only.</summary>
-/// <remarks>The zone and priority are compared with the configuration on every tick, because a match may not last. A restarted node may see an old
-/// configuration at first. Also, an update that the node requested before a restart may commit after the restart.</remarks>
+/// <remarks>The node checks its zone and priority on every tick, because a configuration that looks correct may be replaced by one with other values. For
+/// example, a restarted node may see an old configuration at first. A zone or priority update from before a restart may also commit after the
+/// restart.</remarks>
 internal sealed class PlacementPublisher(LoopContext context, AdminRouter router) : LoopComponent
 {
     private Task? _attempt;

@@ -44,7 +44,7 @@ public sealed record AdminRequestRecord
     public MemberRepairRecord? Repair { get; init; }
 }
 
-/// <summary>The learner to add, with the fields of a <see cref="MemberRecord"/>.</summary>
+/// <summary>Describes the learner to add. The fields have the same meaning as in <see cref="MemberRecord"/>.</summary>
 [ProtoContract]
 public sealed record LearnerAdditionRecord
 {
@@ -98,7 +98,7 @@ public sealed record MemberRemovalRecord
     public bool Force { get; init; }
 }
 
-/// <summary>The changes to a member. A field that is null stays unchanged.</summary>
+/// <summary>A request to update a member's details. A null field keeps the member's current value.</summary>
 [ProtoContract]
 public sealed record MemberUpdateRecord
 {

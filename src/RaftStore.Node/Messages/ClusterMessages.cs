@@ -9,8 +9,8 @@ internal sealed record ClusterStatusResponse(NodeId From, NodeId To, long Term, 
     /// <summary>True if the sender has tracing on, and can decode <see cref="ForwardRequest.Traces"/>.</summary>
     public bool AcceptsTraces { get; init; }
 
-    /// <summary>The newest rules version that the sender supports; 0 if its build predates rules versions. This field is set even if the sender is not the
-    /// leader.</summary>
+    /// <summary>The newest rules version that the sender supports; 0 if its build predates rules versions. Every member reports its rules version, whether or
+    /// not it is the leader.</summary>
     public RulesVersion MaxRulesVersion { get; init; }
 
     /// <summary>The sender's <see cref="NodeOptions.MemoryQuotaBytes"/>; 0 if it has none.</summary>

@@ -16,7 +16,7 @@ public sealed record ClusterStatusRequestRecord
 [ProtoContract]
 public sealed record ClusterStatusResponseRecord
 {
-    /// <summary>The field number of <see cref="Members"/>.</summary>
+    /// <summary>The protobuf field number of <see cref="Members"/>.</summary>
     internal const int MembersField = 4;
 
     /// <summary>The id from the request.</summary>

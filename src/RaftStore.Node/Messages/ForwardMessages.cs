@@ -34,8 +34,8 @@ internal enum ForwardOutcome : byte
 /// <param name="RecordsOrigin">True if the leader must record the sender and the command's id in the log entry. Needs rules version 5.</param>
 internal readonly record struct ForwardedCommand(ulong Id, uint TimeoutMs, ReadOnlyMemory<byte> Command, bool RecordsOrigin = false);
 
-/// <summary>Commands forwarded to the leader of <paramref name="Term"/>. A delayed frame is harmless, because the leader of any other term refuses its
-/// commands.</summary>
+/// <summary>Commands forwarded to the leader of <paramref name="Term"/>. A request that arrives in a later term is harmless, because the leader of that term
+/// refuses the commands.</summary>
 /// <param name="CommandBytes">The total length of the commands.</param>
 internal sealed record ForwardRequest(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedCommand> Commands, long CommandBytes)
     : Message(From, To, Term)

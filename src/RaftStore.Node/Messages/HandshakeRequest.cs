@@ -9,11 +9,12 @@ namespace RaftStore.Node.Messages;
 [ProtoContract]
 public sealed record HandshakeRequest
 {
-    /// <summary>The oldest version of the peer protocol that the sender supports. The highest version that both nodes support is used.</summary>
+    /// <summary>The oldest version of the peer protocol that the sender supports. The connection uses the highest protocol version that both nodes
+    /// support.</summary>
     [ProtoMember(1)]
     public uint MinVersion { get; init; }
 
-    /// <summary>The newest version that the sender supports.</summary>
+    /// <summary>The newest version of the peer protocol that the sender supports.</summary>
     [ProtoMember(2)]
     public uint MaxVersion { get; init; }
 

@@ -59,7 +59,8 @@ public sealed record HandshakeResponse
     [ProtoMember(13)]
     public ImmutableArray<InitialClusterMember> InitialMembers { get; init; } = [];
 
-    /// <summary>True if the acceptor has settled on its <see cref="InitialMembers"/>, and will change them only if other nodes disagree.</summary>
+    /// <summary>True if the responding node has finished choosing its <see cref="InitialMembers"/>. The node changes a finished member list only if other nodes
+    /// disagree with it.</summary>
     [ProtoMember(14)]
     public bool Firm { get; init; }
 
@@ -145,7 +146,7 @@ public enum NodeStage
     /// <summary>The data directory is empty, and the node is using DNS to find other initial members or a cluster to join.</summary>
     Discovering = 2,
 
-    /// <summary>The node is bootstrapping a cluster with a fixed list of initial members, which may already be durable.</summary>
+    /// <summary>The node is bootstrapping a cluster with a fixed list of initial members, and may already have written that list to disk.</summary>
     Forming = 3,
 
     /// <summary>The node belongs to a formed cluster.</summary>

@@ -8,8 +8,8 @@ namespace RaftStore.Node.Reads;
 /// because a read must not use a ReadIndex requested before its arrival. Event loop only.</summary>
 internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, Applier applier) : LoopComponent
 {
-    /// <summary>The maximum number of confirmed read groups that may wait for their index to be applied. At the limit, a new group is merged with the previous
-    /// group, and both wait for the higher index.</summary>
+    /// <summary>The maximum number of confirmed read groups that may wait for their index to be applied. When the limit is reached, new reads join the last
+    /// group of reads, which then waits for the higher of the two read indexes.</summary>
     public const int MaxConfirmedGroups = 64;
 
     private readonly List<ConfirmedReadBatch> _confirmed = [];

@@ -77,7 +77,7 @@ internal sealed class RevisionWaiters(LoopContext context)
 
     private void Finish(ReadWaiter read, RefusalReason reason)
     {
-        // While the state is corrupt or a snapshot is being loaded, refuse the read even though its revision is applied.
+        // Even if the awaited revision is applied, refuse the read while the state is corrupt or a snapshot is being loaded.
         reason = reason == RefusalReason.None ? context.StateRefusal : reason;
         context.Deadlines.Remove(read);
         context.ReleaseWaiter();

@@ -107,6 +107,6 @@ public enum RecoveryStage
 
 /// <summary>How much of its disk a starting node has read.</summary>
 /// <param name="Stage">What the node is reading.</param>
-/// <param name="Done">Bytes or segments read so far.</param>
-/// <param name="Total">Bytes or segments in total.</param>
+/// <param name="Done">How many bytes or log segments have been read so far.</param>
+/// <param name="Total">The total number of bytes or log segments to read.</param>
 public sealed record RecoveryProgress(RecoveryStage Stage, long Done, long Total);

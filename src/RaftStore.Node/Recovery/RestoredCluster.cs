@@ -22,7 +22,7 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     /// <summary>The only member's id. Member ids start again at 1, because the restored cluster has a new cluster id.</summary>
     private static readonly NodeId OnlyMember = new(1);
 
-    /// <summary>The command line that starts the member. A note about TLS is appended unless the member uses a loopback address.</summary>
+    /// <summary>The command line that starts the member. The command line ends with a note about TLS, unless the member uses a loopback address.</summary>
     /// <param name="path">The member's data directory.</param>
     public string StartCommand(string path)
     {
@@ -55,8 +55,7 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     /// <param name="store">The state. This method raises the store's revision, so do not use the store afterwards.</param>
     /// <param name="term">The term of the last entry applied to the store.</param>
     /// <exception cref="DataDirectoryException">The directory is not empty.</exception>
-    /// <exception cref="StorageIoException">The disk is full or failed. A node cannot start from the unfinished directory, so the directory must be
-    /// removed.</exception>
+    /// <exception cref="StorageIoException">The disk is full or failed. The partly written data directory is unusable and must be removed.</exception>
     public void Write(IFileSystem files, string path, KvStore store, long term)
     {
         using DataDirectory directory = DataDirectory.Open(files, path);

@@ -43,7 +43,7 @@ internal sealed class StateReplay
     /// <summary>Cluster time at <see cref="Base"/>, in milliseconds.</summary>
     public long BaseClusterTimeMs { get; private set; }
 
-    /// <summary>The members as of <see cref="Base"/>.</summary>
+    /// <summary>The cluster configuration at the entry <see cref="Base"/>.</summary>
     public Configuration BaseConfiguration { get; private set; }
 
     /// <summary>The last applied batches.</summary>
@@ -55,12 +55,13 @@ internal sealed class StateReplay
     /// <summary>The index of the first entry to skip, and the callback that receives each skipped entry.</summary>
     public (long Index, Action<Entry> OnSkipped) Stop { get; init; } = (long.MaxValue, static _ => { });
 
-    /// <summary>How the replayed state differs from the <see cref="Checkpoint"/>; null if they match, or the replay has not reached the checkpoint.</summary>
+    /// <summary>Describes how the replayed state differs from the <see cref="Checkpoint"/>. The value is null if the state matches, or if the replay has not
+    /// reached the checkpoint.</summary>
     public string? Mismatch { get; private set; }
 
-    /// <summary>Applies the log's tail up to the <see cref="Checkpoint"/>. The previous run applied the checkpoint's entry, so that entry and all earlier ones
-    /// are committed. The commit index stored in the log may lag behind the checkpoint, because a new commit index is stored only with the next log
-    /// write.</summary>
+    /// <summary>Applies the remaining log entries up to the <see cref="Checkpoint"/>. The previous run applied the checkpoint's entry, so that entry and all
+    /// earlier ones are committed. The commit index stored in the log may lag behind the checkpoint, because a new commit index is stored only with the next
+    /// log write.</summary>
     /// <returns>The part of the log that is not applied yet.</returns>
     public RecoveredLog ApplyUpToCheckpoint(RecoveredLog log)
     {
@@ -92,7 +93,7 @@ internal sealed class StateReplay
             }
         }
 
-        // The store reclaims the memory of dropped versions only after Publish.
+        // Publish every batch, because only then can the store free the memory of compacted key versions.
         Store.Publish();
         Applied = batch.Last;
         if (Applied == Checkpoint.Entry && Applied.Index < Stop.Index)

@@ -2,14 +2,14 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Passes clock ticks and completed log writes to the Raft core. Also passes on the messages that first need a check for disk space. All other
-/// messages reach the core directly from <see cref="InputRouter"/>. Event loop only.</summary>
+/// <summary>Passes clock ticks and completed log writes to the Raft core. Messages that need disk space also pass through this handler, which checks the free
+/// space first. All other messages reach the core directly from <see cref="InputRouter"/>. Event loop only.</summary>
 internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMessages held) : LoopComponent
 {
     private readonly RaftNode _core = context.Core;
 
-    /// <summary>True if this follower has too many unapplied entries, and some of them are committed. If no unapplied entry is committed, the follower must
-    /// keep accepting entries, or it could stall forever.</summary>
+    /// <summary>True if this follower has too many unapplied entries, and can apply some of them now. A follower whose unapplied entries are all uncommitted
+    /// must keep accepting entries, or it could stall forever.</summary>
     private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
 
     public override void Register(InputRouter inputs)
@@ -44,13 +44,13 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
         int count = HasTooMuchToApply ? 0 : log.CountThatFits(append.Batches);
         if (count == 0)
         {
-            // Drop the new entries, because the disk is full or too many entries are waiting to be applied. The last free disk space is kept for recording
-            // votes. The leader keeps probing.
+            // Drop the new entries, because the disk is full or too many entries are waiting to be applied. The remaining disk space is reserved for recording
+            // this node's votes. The leader keeps probing.
             context.Counters.AppendsDropped++;
             return;
         }
 
-        // Accepting only the first batches is safe: the effect is that of a shorter AppendEntries, and the leader will resend the rest.
+        // It is safe to accept only the batches that fit, as if the AppendEntries had been shorter. The leader will resend the other batches.
         _core.Step(count == append.Batches.Length ? append : append with { Batches = append.Batches[..count] });
     }
 
@@ -69,7 +69,7 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
     {
         if (change.Channel == PeerChannel.Bulk)
         {
-            // Report the peer as unreachable even on a reconnect, because messages sent during the disconnection are lost.
+            // Messages sent while the connection was down are lost, so report the peer as unreachable even when the connection reopens.
             _core.PeerUnreachable(change.Peer);
         }
     }

@@ -74,8 +74,8 @@ public sealed class NodeRuntime : IDisposable
         _logFetchThread = MakeThread("raftstore-fetch", RunLogFetches);
     }
 
-    /// <summary>How long to delay each log write, in milliseconds; 0 unless a fault is injected. A shorter delay also applies to writes that are already
-    /// waiting.</summary>
+    /// <summary>How long to delay each log write, in milliseconds; 0 unless a fault is injected. Reducing the delay also affects the writes that are already
+    /// being delayed.</summary>
     public int LogStallMs
     {
         get => _logStallMs;
@@ -98,12 +98,12 @@ public sealed class NodeRuntime : IDisposable
         _logFetchThread.Start();
     }
 
-    /// <summary>Estimates the number of pending requests. Stale reads are never queued, so they cannot be counted directly. To account for stale reads, assume
-    /// at least one pending request for every four active clients.</summary>
+    /// <summary>Estimates the number of pending requests. Stale reads are never queued, so they cannot be counted directly. The estimate is therefore at least
+    /// one pending request for every four active clients.</summary>
     private int CountRequests() => Math.Max(_replica.Waiters, _clients.Take() / 4);
 
     /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>
-    /// <returns>False if the disk hangs: some entries are not synced, and a background thread is still blocked on the disk.</returns>
+    /// <returns>False if the disk is hung, in which case some entries are not synced and a background thread is still blocked on the disk.</returns>
     public bool Stop(int timeoutMs)
     {
         _replica.BeginShutdown();
@@ -137,7 +137,7 @@ public sealed class NodeRuntime : IDisposable
 
     private bool JoinUnlessDiskHangs(Thread thread)
     {
-        // Measure the timeout by counting polls. A clock would keep running while the process is suspended, and the pause would look like a hung disk.
+        // Count the Join attempts instead of reading a clock. If the timeout used a clock, a suspended process would look like a hung disk.
         int finished = Volatile.Read(ref _writesFinished);
         int waits = 0;
         while (thread != Thread.CurrentThread && !thread.Join(PollMs))
@@ -170,7 +170,7 @@ public sealed class NodeRuntime : IDisposable
         }
         catch (OperationCanceledException)
         {
-            // The snapshot thread was stopped while writing. The next start deletes the unfinished file.
+            // The snapshot thread was stopped while writing. The node deletes the unfinished snapshot file when it restarts.
         }
     }
 
@@ -209,7 +209,7 @@ public sealed class NodeRuntime : IDisposable
             _replica.RunOnce(_clock.NowMs, _clock);
             _replica.AbandonWaiters();
 
-            // The event loop starts no more writes. Writes that have already started are completed and synced before the threads end.
+            // From here on, the event loop starts no new log writes. Writes that have already started are completed and synced before the threads end.
             _isLoopOver = true;
             _log.Stop();
             _roles.OfferLog();
@@ -258,7 +258,7 @@ public sealed class NodeRuntime : IDisposable
     /// <returns>False if there was nothing to write.</returns>
     private bool WriteOnce()
     {
-        // An injected delay counts as disk latency, so the delay can change which thread writes the log.
+        // A delay from fault injection counts as disk latency, so it can move log writes to the other thread, as a slow disk would.
         long stalledMs = StallLog();
         if (_log.RunOnce() is not LogCompletion completion)
         {

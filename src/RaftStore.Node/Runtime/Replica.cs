@@ -69,7 +69,7 @@ public sealed class Replica
     /// <summary>The node's counters, accumulated since the node started.</summary>
     public NodeCounters Counters => _counters.Read(_inputs.Waiters);
 
-    /// <summary>The total time spent applying entries, in microseconds. The total includes time spent waiting for the store's lock or for a
+    /// <summary>The total time spent applying entries, in microseconds. The apply time includes any time spent waiting for the store's lock or for a
     /// processor.</summary>
     public long ApplyTimeUs => _counters.ApplyTimeUs;
 
@@ -178,8 +178,8 @@ public sealed class Replica
     /// <summary>Repairs the state of a quarantined member. Completes when the member serves requests again. If <paramref name="deadlineMs"/> passes first,
     /// returns the current progress. The repair continues in the background after the deadline; call this method again for an update.</summary>
     /// <param name="member">The member to repair.</param>
-    /// <param name="trusts">True to keep the member's state instead of copying the leader's. A member may not keep its state if a majority of the members agree
-    /// on a different state.</param>
+    /// <param name="trusts">True to keep the member's state instead of copying the leader's. The request to keep the state is refused if a majority of the
+    /// members agree on a different state.</param>
     /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
     public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => SubmitAdminAction(new RepairAction(member, trusts), deadlineMs);
 
@@ -204,9 +204,9 @@ public sealed class Replica
         return null;
     }
 
-    /// <summary>Reports whether the process is low on memory. Call this only when the value changes. While memory is low, a leader refuses puts, including
-    /// forwarded puts (<see cref="RefusalReason.LowOnMemory"/>). Low memory does not affect a follower, because a follower cannot refuse committed
-    /// entries.</summary>
+    /// <summary>Reports whether the process is low on memory. Call this only when memory becomes low or stops being low. While memory is low, a leader refuses
+    /// puts, including forwarded puts (<see cref="RefusalReason.LowOnMemory"/>). A follower cannot refuse committed entries, so it applies them even while
+    /// memory is low.</summary>
     public void ReportMemory(bool isLow) => _inputs.AddEvent(new MemoryPressureInput(isLow));
 
     /// <summary>Reports that a connection to a peer was opened or reopened.</summary>
@@ -239,8 +239,9 @@ public sealed class Replica
     /// <summary>Runs one iteration of the event loop: handles every queued input, and applies committed entries for a few milliseconds. Event loop
     /// only.</summary>
     /// <param name="nowMs">Monotonic milliseconds.</param>
-    /// <param name="clock">The clock to read after the inputs are dequeued; null if no time passes during an iteration. If the thread was paused,
-    /// <paramref name="nowMs"/> is stale. A stale time could give a lease renewal a timestamp earlier than the client's request.</param>
+    /// <param name="clock">The clock to read after the inputs are dequeued; null if no time passes during an iteration. The clock is read again because
+    /// <paramref name="nowMs"/> is out of date if the thread was paused. With an outdated time, a lease renewal could be dated before the client sent
+    /// it.</param>
     /// <returns>True if the iteration did any work.</returns>
     /// <exception cref="RaftInvariantException">A safety rule is broken: the node must stop (exit code 5).</exception>
     /// <exception cref="LostEntriesException">The disk has lost synced data: the node must stop (exit code 3).</exception>
@@ -252,7 +253,7 @@ public sealed class Replica
         set => _loop.ContinuationMode = value;
     }
 
-    /// <summary>The state machine, for simulations in which applying takes time.</summary>
+    /// <summary>The state machine, exposed for simulations that model the time spent applying entries.</summary>
     internal KvStore? Store => _loop.Store;
 
     /// <summary>The Raft core, for simulations that check its invariants between iterations.</summary>
@@ -273,7 +274,7 @@ public sealed class Replica
     /// <summary>Makes current and future calls of <see cref="WaitForInput"/> return at once.</summary>
     internal void EndWaiting() => _inputs.Stop();
 
-    /// <summary>Fails all pending requests, because the node has stopped. This is the last call that the event loop makes.</summary>
+    /// <summary>Fails all pending requests, because the node has stopped. The event loop calls this method last, just before it exits.</summary>
     internal void AbandonWaiters() => _loop.Stop();
 
     private ValueTask<RefusalReason> EnqueueRead(long revision, long deadlineMs, ContinuationThread resumeOn, bool waitsForLeader = false)
@@ -295,7 +296,8 @@ public sealed class Replica
         return new ValueTask<RefusalReason>(refusal);
     }
 
-    // Ignore spans that have ended. Background work inherits the span of the request that started it, and may outlive that span.
+    // Do not trace a request if the caller's span has already ended. Background work inherits the span of the request that started it, and may outlive that
+    // span.
     private RequestTrace? TraceOfCaller() => _tracing?.HasListeners() == true && Activity.Current is { Recorded: true, IsStopped: false } caller
         ? new RequestTrace(_tracing, caller.Context, Status.Configuration.Find(_options.Raft.Id)?.Name) : null;
 
@@ -314,7 +316,7 @@ public sealed class Replica
             ? input.Completion.Task : Task.FromResult(new AdminOutcome(AdminResult.Overloaded, NodeId.None)));
     }
 
-    /// <summary>Builds a cluster view from the last published status. This view is the fallback when the node has stopped or is overloaded.</summary>
+    /// <summary>Builds a cluster view from the last published status. A status request returns this view if the node has stopped or is overloaded.</summary>
     private ClusterView LastView()
     {
         NodeStatus status = Status;

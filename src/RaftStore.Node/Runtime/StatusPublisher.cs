@@ -4,8 +4,8 @@ using RaftStore.Node.Snapshots;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Publishes the node's status as one immutable record. The record is replaced after an iteration if the status has changed. Only the event loop
-/// writes the status; any thread may read it.</summary>
+/// <summary>Publishes the node's status as one immutable record. After each iteration of the event loop, a new record is published if the status has changed.
+/// Only the event loop writes the status; any thread may read it.</summary>
 internal sealed class StatusPublisher
 {
     private readonly LoopContext _context;
@@ -29,7 +29,7 @@ internal sealed class StatusPublisher
 
     public NodeStatus Status => _status;
 
-    /// <summary>Publishes a new record if anything has changed.</summary>
+    /// <summary>Publishes the node's status if it has changed.</summary>
     public void Publish()
     {
         Count();

@@ -56,7 +56,7 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     }
 
     /// <summary>Returns the index after which the log must be kept for followers. A follower that is receiving a snapshot needs the entries after that
-    /// snapshot. A follower that needs purged entries is ignored, because it will get a snapshot anyway.</summary>
+    /// snapshot. No entries are kept for a follower that is already behind the start of the log, because that follower will get a snapshot anyway.</summary>
     private long NeededAfter()
     {
         long index = long.MaxValue;
@@ -70,7 +70,7 @@ internal sealed class LogRetention(LoopContext context, LogState log)
         {
             long has = InTransfer.TryGetValue(member.Id, out long coming) ? coming : Math.Max(member.MatchIndex, _installed.GetValueOrDefault(member.Id));
 
-            // Do not retain entries for a read replica if replication to it is suspended, or if it is behind the previous snapshot.
+            // Retain no entries for a read replica that is suspended or has fallen behind the previous snapshot.
             bool isGivenUp = context.Core.Configuration.IsReadReplica(member.Id) && (member.IsSuspended || has < _snapshots.Previous);
             if (has >= log.BaseIndex && !isGivenUp)
             {

@@ -31,8 +31,8 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
     /// <summary>Sends a snapshot to a follower that needs entries that are no longer on disk.</summary>
     public void Wanted(NodeId peer) => Send(peer, Math.Max(log.BaseIndex, retention.DamagedBeforeIndex));
 
-    /// <summary>Handles a member's request for this leader's state. The member repeats its request if no chunk arrives. If a transfer is already in progress,
-    /// it resumes at the member's offset.</summary>
+    /// <summary>Handles a member's request for this leader's state. The member repeats its request if no chunk arrives. A repeated request does not restart the
+    /// transfer: sending resumes after the bytes that the member already has.</summary>
     private void Handle(RepairSnapshotRequest request)
     {
         bool isForThisLeader = context.IsLeader && request.Term == context.Core.Term && context.Core.Configuration.IsMember(request.From);
@@ -42,7 +42,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
         }
     }
 
-    /// <summary>Handles a follower's response. The follower's response also goes to the Raft core.</summary>
+    /// <summary>Handles a follower's response to a snapshot chunk. The Raft core receives the same response separately.</summary>
     private void Handle(InstallSnapshotResponse response)
     {
         if (retention.InTransfer.Count > 0 && response.Term == context.Core.Term)

@@ -23,7 +23,7 @@ internal sealed class SnapshotInstaller(
         inputs.Add<RefusedSnapshot>(Handle);
     }
 
-    /// <summary>Handles a chunk that the core has accepted.</summary>
+    /// <summary>Handles a snapshot chunk that the Raft core has accepted.</summary>
     public void Handle(InstallSnapshot chunk) => worker.Enqueue(new StoreChunkJob(chunk));
 
     /// <summary>Handles a complete snapshot, which is checked and durable.</summary>
@@ -43,8 +43,8 @@ internal sealed class SnapshotInstaller(
         }
     }
 
-    /// <summary>Replaces this node's corrupt state with the leader's snapshot. The snapshot is at least as recent as the state that it replaces. If this node
-    /// has already committed all of the snapshot's entries, the log stays unchanged.</summary>
+    /// <summary>Replaces this node's corrupt state with the leader's snapshot. The leader's snapshot is never older than the corrupt state. If this node has
+    /// already committed all of the snapshot's entries, the log stays unchanged.</summary>
     public void Replace(SnapshotReceivedEvent received)
     {
         SnapshotMetadata snapshot = received.Metadata;

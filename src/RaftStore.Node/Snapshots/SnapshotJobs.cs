@@ -1,14 +1,14 @@
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Write this state to a snapshot file.</summary>
-/// <param name="Reader">The state, captured in constant time. The saver disposes of the reader.</param>
+/// <param name="Reader">The state, captured in constant time. The snapshot thread disposes of the reader.</param>
 /// <param name="Metadata">The snapshot's metadata, without the file's length, which is not known yet.</param>
 /// <param name="Space">Estimates the disk space that the snapshot needs, and the space that it will free.</param>
 internal sealed record SaveSnapshotJob(KvReader Reader, SnapshotMetadata Metadata, SnapshotSpaceEstimator Space);
 
 /// <summary>Send the newest snapshot to a follower.</summary>
 /// <param name="Term">The term in which this node leads.</param>
-/// <param name="MinIndex">The lowest index at which a snapshot is useful to the follower.</param>
+/// <param name="MinIndex">The snapshot must cover the log at least up to this index to be useful to the follower.</param>
 /// <param name="IsForReadReplica">True if the peer is a read replica. Snapshots for read replicas are sent with the lowest priority.</param>
 internal sealed record SendSnapshotJob(NodeId Peer, long Term, long MinIndex, bool IsForReadReplica = false);
 
@@ -18,7 +18,7 @@ internal sealed record ChunkAckJob(InstallSnapshotResponse Response);
 /// <summary>The snapshot connection to a follower was reopened, so all chunks in flight are lost.</summary>
 internal sealed record ResendChunksJob(NodeId Peer);
 
-/// <summary>Stop sending, because this node no longer leads.</summary>
+/// <summary>Stop sending snapshots, because this node no longer leads.</summary>
 internal sealed record CancelSendsJob;
 
 /// <summary>Stop sending all but the newest snapshot, to free disk space.</summary>
@@ -38,7 +38,7 @@ internal sealed record UnmarkQuarantineJob;
 /// <summary>The quarantine mark is durable, or could not be written because the disk is full.</summary>
 internal sealed record QuarantineMarkedEvent(bool IsDurable);
 
-/// <summary>The quarantine mark is durably removed.</summary>
+/// <summary>The quarantine mark has been removed, and the removal is durable.</summary>
 internal sealed record QuarantineUnmarkedEvent;
 
 /// <summary>A snapshot is written and durable.</summary>
@@ -53,20 +53,20 @@ internal sealed record ChunkReadyEvent(NodeId Peer, long Term, PeerFrame Frame, 
 /// <param name="IsInstalled">True if the follower has installed the snapshot; false if the transfer was abandoned.</param>
 internal sealed record SendEndedEvent(NodeId Peer, long Term, bool IsInstalled);
 
-/// <summary>How much of a snapshot has been received. The event loop reports this progress to the sender.</summary>
-/// <param name="IsChecking">True while the complete snapshot is being checked.</param>
+/// <summary>How much of a snapshot has been received. The event loop reports the progress to the node that is sending the snapshot.</summary>
+/// <param name="IsChecking">True if the whole snapshot has arrived and is being verified.</param>
 internal sealed record ReceiveProgressEvent(NodeId Sender, long Term, EntryId LastIncluded, long NextOffsetBytes, bool IsChecking);
 
 /// <summary>The disk has no space for an incoming snapshot.</summary>
 /// <param name="NeededBytes">The disk space that the snapshot needs.</param>
 internal sealed record SnapshotNoSpaceEvent(long NeededBytes);
 
-/// <summary>A received snapshot is complete, checked, and durable under its final name. The next snapshot is not reported until the event loop responds with
-/// <see cref="LoadSnapshotJob"/> or <see cref="SkipSnapshotJob"/>.</summary>
+/// <summary>A received snapshot is complete, checked, and durable under its final name. The event loop must respond with <see cref="LoadSnapshotJob"/> or
+/// <see cref="SkipSnapshotJob"/> before the worker reports another snapshot.</summary>
 internal sealed record SnapshotReceivedEvent(NodeId Sender, long Term, SnapshotMetadata Metadata);
 
 /// <summary>Load the state from the newest snapshot.</summary>
-/// <param name="Dropped">The old state, to free first; null if there is none.</param>
+/// <param name="Dropped">The old state, which is freed before the snapshot is loaded; null if there is none.</param>
 internal sealed record LoadSnapshotJob(SnapshotMetadata Metadata, KvStore? Dropped = null);
 
 /// <summary>Skip loading the snapshot that was just received, because this node's log already has the entries that it covers.</summary>

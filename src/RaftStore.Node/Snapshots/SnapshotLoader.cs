@@ -34,9 +34,9 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
         _reportedBytes = 0;
     }
 
-    /// <summary>Loads the next piece of the snapshot. After the last piece, passes the state to the event loop.</summary>
-    /// <exception cref="DataDirectoryException">The file was damaged on disk after it had been checked. The old state is already dropped, so the node must
-    /// stop.</exception>
+    /// <summary>Loads the next piece of the snapshot. Once the whole snapshot is loaded, the new state is passed to the event loop.</summary>
+    /// <exception cref="DataDirectoryException">The file was damaged on disk after it had been checked. The node must stop, because it has already dropped its
+    /// old state and cannot load the new one.</exception>
     public void LoadNext()
     {
         LoadSnapshotJob job = _job!;

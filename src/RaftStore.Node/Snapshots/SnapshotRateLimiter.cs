@@ -3,7 +3,7 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>Limits how many snapshot bytes are read and written per second, so that log writes are not starved (etcd #2370). Snapshot thread only.</summary>
 internal sealed class SnapshotRateLimiter(long bytesPerSecond)
 {
-    /// <summary>The burst size, in milliseconds of I/O at the full rate. The value is longer than the interval between two ticks of the event loop.</summary>
+    /// <summary>The burst size, in milliseconds of I/O at the full rate. A burst lasts longer than the interval between two ticks of the event loop.</summary>
     private const long BurstMs = 50;
 
     private double _dueMs = double.MinValue;

@@ -15,7 +15,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     private bool _isUndecided;
 
     /// <summary>True if a received snapshot can be checked now. A new snapshot is not checked until the event loop has decided whether to load the previous
-    /// snapshot. Checking earlier could replace a snapshot file that the node is about to load.</summary>
+    /// snapshot. Without this wait, the new snapshot could replace a file that the node is about to load.</summary>
     public bool CanCheck => _checked is not null && !_isUndecided;
 
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>
@@ -84,12 +84,12 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         }
         catch (StorageIoException failure) when (failure.IsDiskFull)
         {
-            // The file is dropped. The sender's next probe tells it that the received data is gone.
+            // The file is dropped. The response to the next probe tells the sender that the received data was discarded.
         }
     }
 
-    /// <summary>Records that the event loop has decided whether to load the last snapshot. If the snapshot is being loaded, checking the next snapshot waits
-    /// until loading has finished.</summary>
+    /// <summary>Records that the event loop has decided whether to load the last snapshot. The next snapshot is not checked while the last snapshot is still
+    /// being loaded.</summary>
     public void Decided() => _isUndecided = false;
 
     private void BeginChecking(InstallSnapshot last, bool replaces)

@@ -19,7 +19,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rat
             using SnapshotFileWriter writer = store.Create(job.Metadata);
             reader.WriteSnapshot(writer, new WriteThrottle(rate, WaitUntil, job.Space, nowMs).Progress);
 
-            // The sync may be slow, so first release the versions that the reader pins.
+            // Syncing the file may be slow, so first dispose of the reader, which keeps old key versions in memory.
             reader.Dispose();
             return writer.Commit();
         }
@@ -32,7 +32,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rat
     /// <summary>Limits how fast one snapshot is written.</summary>
     private sealed class WriteThrottle(SnapshotRateLimiter rate, Func<long, long>? waitUntil, SnapshotSpaceEstimator space, long nowMs)
     {
-        /// <summary>The shortest wait. Shorter waits are combined, because on a busy machine each wait also costs a scheduling delay.</summary>
+        /// <summary>The shortest wait. Several short waits are combined into one, because on a busy machine the thread wakes up late from every wait.</summary>
         private const long MinWaitMs = 20;
 
         private long _nowMs = nowMs;

@@ -7,13 +7,14 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>Decides when this node takes a snapshot of its state, and tracks the newest durable snapshot. Event loop only.</summary>
 internal sealed class SnapshotScheduler : LoopComponent
 {
-    /// <summary>The minimum time between snapshot attempts while the disk is full. The delay also gives an operator time to free space.</summary>
+    /// <summary>The minimum time between snapshot attempts while the disk is full. The pause between attempts also gives an operator time to free disk
+    /// space.</summary>
     private const long RetryMs = 10_000;
 
     /// <summary>How long to wait before the next snapshot, so that the log can be purged and the disk checked again first.</summary>
     private const long SettleMs = 2_000;
 
-    /// <summary>How long to reserve disk space after an incoming snapshot did not fit. The reservation lasts long enough for the leader to retry the
+    /// <summary>How long to keep disk space reserved for an incoming snapshot that did not fit. The reservation lasts long enough for the leader to retry the
     /// transfer.</summary>
     private const long IncomingReserveMs = 5_000;
 
@@ -81,8 +82,9 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>True if a due snapshot must start at once, instead of being staggered with the other members' snapshots.</summary>
     private bool IsUrgent => _isLatestDamaged || _retention.DamagedBeforeIndex > LatestIndex || !_log.HasSpace || _log.IsDueForTightDisk || IsLogLong(2);
 
-    /// <summary>The delay before a routine snapshot. All members have the same log, so their snapshots become due at the same moment. The voters write their
-    /// snapshots one after another, in id order, so that the voters that are not writing a snapshot can still commit quickly.</summary>
+    /// <summary>How long this node delays a snapshot that is due but not urgent. All members have the same log, so their snapshots become due at the same
+    /// moment. The voters write their snapshots one after another, in id order, so that the voters that are not writing a snapshot can still commit
+    /// quickly.</summary>
     private long StaggerMs => _applier.Store?.SnapshotBytes * 1000 / _context.Options.SnapshotBytesPerSecond is >= MinStaggerMs and long durationMs
         ? durationMs * Math.Max(0, _context.Core.AppliedConfiguration.AllVoterIds.IndexOf(_context.Self)) : 0;
 
@@ -97,8 +99,9 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>True if the state has shrunk by more than an eighth since the last snapshot attempt, so a retry need not wait.</summary>
     private bool HasShrunk => _applier.Store is { } store && store.SnapshotBytes < _triedBytes - (_triedBytes / 8);
 
-    /// <summary>False until a newly joined node has applied a configuration entry. At first, a new node has only the member list that it received on joining.
-    /// The member list from the time of joining is newer than the applied state, so a snapshot must not record it.</summary>
+    /// <summary>True if this node knows the members as of its applied state. A newly joined node does not know them until it has applied a configuration entry.
+    /// At first, a new node has only the member list that it received on joining. The member list from the time of joining is newer than the applied state, so
+    /// a snapshot must not record it.</summary>
     private bool KnowsMembers => !_initialMembers.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _initialMembers);
 
     public override void Register(InputRouter inputs)
@@ -116,7 +119,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         _retention.ReleaseWhenDue(LatestIndex);
         _saving?.Space.IsUrgent = _applier.IsMemoryShort && _applier.Store!.HasGarbage;
 
-        // While a snapshot is being loaded there is no store. The new store's step counter will start at 0.
+        // While a snapshot is being loaded there is no store. Reset the saved step count, because the loaded store will count its steps from 0.
         _savedSteps = _applier.Store is null ? 0 : _savedSteps;
         if (_context.NowMs >= _nextCheckMs && _applier.Store is { } store)
         {
@@ -131,8 +134,8 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
     }
 
-    /// <summary>Takes a snapshot if one is due. A corrupt state is never saved: after the snapshot, the node would purge the log entries that hold the correct
-    /// data.</summary>
+    /// <summary>Takes a snapshot if one is due. A corrupt state is never saved, because saving it would let the node purge the log entries that hold the
+    /// correct data.</summary>
     public override void EndIteration()
     {
         _dueSinceMs = _context.Divergence is null && IsDue && KnowsMembers ? _dueSinceMs ?? _context.NowMs : null;
@@ -146,7 +149,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     public bool CanProvide(long minIndex) => minIndex <= _applier.Last.Index && (minIndex <= LatestIndex || _context.NowMs >= _notBeforeMs);
 
     /// <summary>Ensures that a snapshot covers the log at least up to <c>minIndex</c>.</summary>
-    /// <returns>The last index of the existing or pending snapshot; null if no snapshot can be taken now.</returns>
+    /// <returns>The last log index in the snapshot, whether the snapshot is finished or still in progress; null if no snapshot can be taken now.</returns>
     public long? Provide(long minIndex)
     {
         if (LatestIndex >= minIndex && !IsMuchSmallerNow)
@@ -204,8 +207,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         _notBeforeMs = _context.NowMs + (canReleaseLog ? LogRetention.ReleaseMs : RetryMs);
         if (canReleaseLog)
         {
-            // Entries retained for followers may have filled the disk. Release the retained entries to make space; the followers can catch up from a snapshot
-            // instead.
+            // Entries retained for followers may have filled the disk. Delete the entries kept for followers, which can catch up from a snapshot instead.
             _log.Release(LatestIndex, long.MaxValue);
         }
     }
@@ -221,7 +223,8 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
     }
 
-    /// <summary>Handles damage in the applied part of the log. The damaged part is no longer read for followers, and a new snapshot will replace it.</summary>
+    /// <summary>Handles damage in the applied part of the log. The damaged entries are no longer sent to followers, and a new snapshot will replace
+    /// them.</summary>
     private void Handle(DamagedLog damaged)
     {
         _context.DamagedLog = damaged;
@@ -251,10 +254,10 @@ internal sealed class SnapshotScheduler : LoopComponent
         _worker.Enqueue(_saving);
     }
 
-    /// <summary>The disk space for a snapshot of this size.</summary>
+    /// <summary>Creates the disk space estimator for a snapshot of the given size.</summary>
     private SnapshotSpaceEstimator SpaceFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
 
-    // Clear _saving only if it refers to the snapshot that ended. A newer snapshot may already have been started for a follower.
+    // Clear _saving only if it still refers to the given snapshot, because this node may already have started a newer snapshot for a follower.
     private void Ended(SnapshotMetadata metadata)
     {
         _saving = _saving?.Metadata.LastIncluded == metadata.LastIncluded ? null : _saving;

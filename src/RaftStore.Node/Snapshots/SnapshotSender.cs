@@ -16,11 +16,12 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>The sender probes a follower that has not responded for this long. A probe costs a few hundred bytes.</summary>
     private const long ProbeMs = 200;
 
-    /// <summary>The maximum delay between probes; the delay doubles with each probe. The delay is capped so that the sender soon notices when the follower has
-    /// installed the snapshot.</summary>
+    /// <summary>The maximum delay between probes; the delay doubles with each probe. Without a maximum, the sender would be slow to notice that the follower
+    /// has installed the snapshot.</summary>
     private const long MaxProbeMs = 1_000;
 
-    /// <summary>The leader stops sending to a follower that is silent for this long. If the follower is alive, the core requests a snapshot again.</summary>
+    /// <summary>The leader stops sending to a follower that is silent for this long. If the follower responds again later, the Raft core starts a new snapshot
+    /// transfer.</summary>
     private const long SilentMs = 30_000;
 
     /// <summary>The leader stops sending to a follower that responds but makes no progress for this long. The timeout gives a follower enough time to load even
@@ -51,7 +52,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
 
     public SnapshotFile File { get; } = file;
 
-    /// <summary>The metadata, the same in every chunk.</summary>
+    /// <summary>The snapshot's encoded metadata, which is sent with every chunk.</summary>
     public byte[] Metadata { get; } = SnapshotChunkCodec.EncodeMetadata(file.Metadata);
 
     /// <summary>Where the next chunk starts.</summary>
@@ -65,7 +66,8 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>True if the follower discarded the complete snapshot, because it was corrupted in transit or on either node.</summary>
     public bool IsRefused => _ackedOffset == 0 && _nextOffset == LengthBytes;
 
-    /// <summary>True if the follower discarded the data that it had received, because the data was corrupt or the follower's disk is full.</summary>
+    /// <summary>True if the follower has discarded the chunks received so far. A follower discards the chunks if they are corrupt or if its disk is
+    /// full.</summary>
     public bool MustRestart => _ackedOffset == 0 && _maxHeldOffset > 0;
 
     /// <summary>True once this node's own file has been read completely and found intact.</summary>
@@ -119,8 +121,8 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
             return;
         }
 
-        // If the follower acknowledges the same offset twice, a chunk may be lost. However, a repeated acknowledgement may also be a late response to an
-        // earlier probe, or to a chunk that has since been resent.
+        // If the follower acknowledges the same offset twice, a chunk may be lost. A repeated offset does not prove a loss: it may be a late response to an
+        // earlier probe, or to a chunk that was already resent.
         bool isExplained = _probes.TryDequeue(out long sentBefore) && _ackedOffset >= Math.Max(sentBefore, _heldOffset);
         _isLost |= !isExplained && !_isResent && !isChecking;
     }

@@ -50,7 +50,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         }
     }
 
-    // Check the local file: if it is damaged, the follower would refuse every retry.
+    // Verify this node's snapshot file, because resending a damaged file would fail every time.
     private void Verify(SnapshotSender refused)
     {
         try
@@ -89,7 +89,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     /// <summary>Call this after a new snapshot is written. Deletes the older snapshots that are not being sent.</summary>
     public void SnapshotWritten() => DropOldFiles();
 
-    /// <summary>Stops sending older snapshots, to free their disk space. The followers get the newest snapshot instead.</summary>
+    /// <summary>Stops sending older snapshots, to free their disk space. A follower whose transfer is cancelled gets the newest snapshot instead.</summary>
     public void CancelOld()
     {
         for (int i = _sends.Count - 1; i >= 0; i--)

@@ -40,7 +40,7 @@ public sealed class SnapshotWorker
         _loader = new SnapshotLoader(store, pieceBytes, inputs);
     }
 
-    /// <summary>Chunks that wait to be written.</summary>
+    /// <summary>The number of received chunks that are waiting to be written to disk.</summary>
     internal int WaitingChunks
     {
         get
@@ -104,7 +104,7 @@ public sealed class SnapshotWorker
     }
 
     /// <summary>Does the next piece of work: handles at most one chunk, or writes one snapshot.</summary>
-    /// <returns>True if anything was done.</returns>
+    /// <returns>True if the worker did any work.</returns>
     /// <exception cref="StorageException">The disk failed for a reason other than lack of space, or a stored snapshot is damaged: the node must
     /// stop.</exception>
     public bool RunOnce(long nowMs)

@@ -18,8 +18,8 @@ internal sealed class Applier
     /// <summary>How many versions to write or drop before checking the clock again. Writing or dropping one version takes 1 to 4 µs.</summary>
     public const int VersionsAtOnce = 64;
 
-    /// <summary>The minimum time budget for reclaiming memory in one iteration, in microseconds. Under load, the budget grows to twice the time spent applying
-    /// entries, so that memory is reclaimed fast enough.</summary>
+    /// <summary>The minimum time budget for reclaiming memory in one iteration, in microseconds. To keep up under load, reclaiming may take up to twice as long
+    /// as applying the entries took.</summary>
     private const int MinReclaimUs = 100;
 
     private readonly LoopContext _context;
@@ -30,7 +30,7 @@ internal sealed class Applier
     private CancellationTokenSource _dropped = new();
     private volatile KvStore? _store;
 
-    // Where applying resumes: the current batch, the current entry, and whether that entry has been started.
+    // The next three fields record how far the current batch is applied, so that the next iteration can resume there.
     private EntryBatch? _batch;
     private EntryBatch.Enumerator _entries;
     private bool _isInEntry;
@@ -72,8 +72,8 @@ internal sealed class Applier
     /// <summary>The cluster time of the last visible batch, in milliseconds.</summary>
     public long ClusterTimeMs { get; private set; }
 
-    /// <summary>The last index of the batch being applied, or of the last finished batch if none is in progress. A snapshot can replace the state only if the
-    /// snapshot reaches at least this index.</summary>
+    /// <summary>The last index of the batch being applied, or of the last finished batch if none is in progress. A snapshot that replaces the state must cover
+    /// the log at least up to this index.</summary>
     public long StartedIndex => _batch?.LastIndex ?? _done.Index;
 
     /// <summary>True if there is something to apply, or memory to reclaim.</summary>
@@ -84,8 +84,8 @@ internal sealed class Applier
 
     private bool CanApply => _store is not null && (_batch is not null || (_core.NextToApply(_done.Index) is not null && !MustReclaim));
 
-    /// <summary>True if no entries can be applied until the memory of dropped key versions is reclaimed. Reclaiming is quick, unless a snapshot in progress
-    /// still references the dropped versions.</summary>
+    /// <summary>True if no entries can be applied until the memory of dropped key versions is reclaimed. Reclaiming the memory is quick, unless a snapshot that
+    /// is being written still uses the dropped key versions.</summary>
     private bool MustReclaim => _store!.MemoryBytes > _context.Options.MaxStoreBytes && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
 
     /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Each batch becomes visible atomically, before its writes are
@@ -106,7 +106,8 @@ internal sealed class Applier
         long startUs = _microseconds();
         long endUs = startUs + SliceUs;
 
-        // If a batch spans several iterations, make it visible as soon as it is applied. Waiting for the next batch could take just as long again.
+        // If a batch spans several iterations, make it visible as soon as it is applied. Readers should not also have to wait for the next batch, which may be
+        // just as slow to apply.
         bool isOverdue = _batch is not null;
         for (bool isTimeOver = false; !isTimeOver && Next() is { } batch && TryFinish(batch, endUs);)
         {
@@ -143,7 +144,7 @@ internal sealed class Applier
         _isInEntry = false;
         _store = null;
 
-        // If the dropped state came from a snapshot that was only just installed, Apply must no longer report that installation.
+        // Apply must not report a newly installed snapshot whose state has already been dropped.
         _isReplaced = false;
 
         // Cancel all reads that still use the dropped state. Readers run on other threads than the event loop.
@@ -153,8 +154,8 @@ internal sealed class Applier
         return dropped;
     }
 
-    /// <summary>Installs the state of a snapshot. The snapshot must be newer than the dropped state. A snapshot that replaces a corrupt state may also have the
-    /// same index as that state.</summary>
+    /// <summary>Installs the state of a snapshot. The snapshot must be newer than the dropped state. If the dropped state was corrupt, a snapshot at the same
+    /// index is also allowed.</summary>
     public void Install(KvStore store, SnapshotMetadata metadata)
     {
         Invariant.Check(_store is null, $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped");
@@ -207,7 +208,7 @@ internal sealed class Applier
         return _batch;
     }
 
-    /// <summary>Continues a batch until its end or the given time.</summary>
+    /// <summary>Continues applying a batch until the batch is finished or the deadline passes.</summary>
     /// <returns>True if the batch is finished.</returns>
     private bool TryFinish(EntryBatch batch, long endUs)
     {
@@ -229,7 +230,7 @@ internal sealed class Applier
     }
 
     /// <summary>Starts or continues applying an entry.</summary>
-    /// <returns>True if the entry is finished.</returns>
+    /// <returns>True if the entry is now completely applied.</returns>
     private bool TryFinishEntry(EntryBatch batch, out KvResult result)
     {
         try

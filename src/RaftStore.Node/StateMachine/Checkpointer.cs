@@ -2,8 +2,8 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.StateMachine;
 
-/// <summary>Records the state hash next to the log at every tick, and when the node stops. The next start checks its replay against this hash. Event loop
-/// only.</summary>
+/// <summary>Records the state hash next to the log at every tick, and when the node stops. After a restart, the node replays the log and compares the resulting
+/// state with the recorded hash. Event loop only.</summary>
 internal sealed class Checkpointer(LoopContext context, Applier applier, LogWriter log) : LoopComponent
 {
     private Checkpoint? _last;

@@ -9,13 +9,15 @@ internal sealed class InlinePolicy
     /// <summary>A log write counts as slow above this duration. Handing a slow write to another thread costs less than blocking the event loop.</summary>
     private const long SlowMicroseconds = 4000;
 
-    /// <summary>Once the average log write takes less than this, writes run inline again. The gap between the two thresholds prevents flapping.</summary>
+    /// <summary>Once the average log write takes less than this, writes run inline again. The threshold for quick writes is well below the threshold for slow
+    /// writes, so that writes do not keep switching threads.</summary>
     private const long QuickMicroseconds = 1500;
 
     private const double FullShare = 0.8;
 
-    /// <summary>Work runs inline again once the load falls below this value. Moving work to other threads lowers the event loop's load. This threshold is less
-    /// than half of <see cref="FullShare"/>, so that the work does not move straight back.</summary>
+    /// <summary>Offloaded work returns to the event loop's thread once the loop's load falls below this value. Moving work to other threads lowers the event
+    /// loop's load. This threshold is less than half of <see cref="FullShare"/>, so that the drop in load from offloading does not immediately end the
+    /// offloading.</summary>
     private const double LightShare = 0.35;
 
     private long _averageMicroseconds;
@@ -41,7 +43,7 @@ internal sealed class InlinePolicy
     /// <summary>Records time spent in the event loop or in a log write.</summary>
     public void Worked(long microseconds) => Interlocked.Add(ref _workedMicroseconds, microseconds);
 
-    /// <summary>Updates the decision from the load since the last call. Not thread-safe.</summary>
+    /// <summary>Decides whether to offload work, based on the event loop's load since the last call. Not thread-safe.</summary>
     /// <param name="microseconds">The time since the last call.</param>
     /// <param name="idleCores">The average number of idle cores since the last call.</param>
     public void Update(long microseconds, double idleCores)

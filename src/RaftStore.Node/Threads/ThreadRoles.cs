@@ -54,8 +54,8 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Called by the event loop's thread after it has written.</summary>
-    /// <returns>False if the write took so long that the other thread now runs the event loop. A thread that has lost the event loop continues as the log
+    /// <summary>Called by the event loop's thread after it has written to the log.</summary>
+    /// <returns>False if the write took so long that the other thread now runs the event loop. After such a takeover, the calling thread continues as the log
     /// writer.</returns>
     public bool EndWriting()
     {
@@ -85,7 +85,8 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Called by the log's thread to become idle. If writes are pending, the calling thread remains the log writer and must perform them.</summary>
+    /// <summary>Called by the log's thread to become idle. If log writes are pending, the calling thread remains the log writer and must perform those
+    /// writes.</summary>
     /// <returns>True if the thread is idle now.</returns>
     public bool TryLeaveLog(Func<bool> hasWork)
     {

@@ -21,8 +21,8 @@ internal enum ContinuationMode
 /// callers. Event loop only.</summary>
 internal sealed class CompletionBatch
 {
-    /// <summary>How long continuations may run on the event loop's thread after an iteration. Continuations that have not started within this limit go to the
-    /// thread pool.</summary>
+    /// <summary>How long continuations may run on the event loop's thread after an iteration. When the time is up, the remaining continuations are queued on
+    /// the thread pool.</summary>
     public const int MaxInlineMs = 5;
 
     /// <summary>The maximum number of callers that one work item resumes. Work items are kept small, so that a large batch of callers is spread over all

@@ -13,8 +13,8 @@ internal sealed class RequestTrace(ActivitySource source, ActivityContext parent
     /// <summary>A follower waits for the leader's response to a write.</summary>
     public const string Forward = "raft.forward";
 
-    /// <summary>The leader writes the entry to its own disk. Unlike the other spans, the span of the disk write runs in parallel with <see cref="Quorum"/>, and
-    /// may end after the request.</summary>
+    /// <summary>The leader writes the entry to its own disk. The span of the disk write overlaps the <see cref="Quorum"/> span, and may even outlast the
+    /// request.</summary>
     public const string Log = "raft.log";
 
     /// <summary>The leader waits until a majority has the entry on disk.</summary>

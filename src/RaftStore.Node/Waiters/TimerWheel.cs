@@ -82,7 +82,7 @@ internal sealed class TimerWheel
             return;
         }
 
-        // Start at the slot where the previous call ended: it may still hold waiters that were not due then.
+        // Revisit the last slot that the previous call checked, because that slot may hold waiters that were not due yet.
         long steps = Math.Min(slotNumber - _slotNumber, SlotCount - 1);
         for (long step = 0; step <= steps; step++)
         {

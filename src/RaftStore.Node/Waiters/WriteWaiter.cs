@@ -2,13 +2,13 @@ namespace RaftStore.Node.Waiters;
 
 internal enum WriteStage : byte
 {
-    /// <summary>The write is not proposed or forwarded yet. If the caller stops waiting in this stage, the write was certainly not applied.</summary>
+    /// <summary>The write is not proposed or forwarded yet. A write that times out in this stage was certainly not applied.</summary>
     Waiting,
 
     /// <summary>The write is in this node's log.</summary>
     Proposed,
 
-    /// <summary>The entry at the write's index is applied, so the outcome is known, but readers cannot see the entry yet.</summary>
+    /// <summary>The write's outcome is known, because the log is applied up to the write's index. Readers cannot see the applied entry yet.</summary>
     Applied,
 
     /// <summary>The write was sent to the leader.</summary>
@@ -38,8 +38,8 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
 
     public WriteStage Stage { get; set; }
 
-    /// <summary>The key under which the write is looked up. The key is the log index for a proposed write, the request id for a forwarded write, and the index
-    /// to wait for once the write is committed.</summary>
+    /// <summary>The key under which the write is looked up. A proposed write is looked up by its log index, and a forwarded write by its request id. Once a
+    /// forwarded write is committed, its key is the log index that this node must apply before it responds.</summary>
     public long Key { get; set; }
 
     /// <summary>The term of the write's entry. This property is meaningful only for a write in the proposed or the forwarded stage.</summary>

@@ -5,17 +5,20 @@ namespace RaftStore.Node.Watches;
 /// <summary>Reads the changes that a watch has missed, using the store's history.</summary>
 public static class WatchHistory
 {
-    /// <summary>The default memory limit for the messages of one read, in bytes. Between reads, the watch pins nothing in the store.</summary>
+    /// <summary>The default memory limit for the messages of one read, in bytes. Between two reads of the history, a watch keeps no key versions in the store's
+    /// memory.</summary>
     public const long PieceBytes = 256 << 10;
 
-    /// <summary>The maximum number of changes that one read scans, whether or not the watch reports them. A single revision may exceed this limit.</summary>
+    /// <summary>The maximum number of changes that one read scans, whether or not the watch reports them. A revision is never split, so one large revision may
+    /// exceed the limit.</summary>
     private const int PieceChanges = 100_000;
 
-    /// <summary>Reads the messages after a revision.</summary>
-    /// <param name="after">The revision after which to start. The store's history must contain all later changes.</param>
+    /// <summary>Reads the watch messages for the changes made after the given revision.</summary>
+    /// <param name="after">The revision after which to start. The changes after the starting revision must not have been compacted.</param>
     /// <param name="into">An empty list that receives the messages.</param>
     /// <param name="maxBytes">The limit for the total <see cref="WatchMessage.MemoryBytes"/> of the messages.</param>
-    /// <returns>The last revision read, and the bytes needed for the first message if it did not fit (otherwise 0).</returns>
+    /// <returns>The last revision that was read, and the size of the first message if that message exceeded the memory limit. The size is 0 if the first
+    /// message fit.</returns>
     /// <exception cref="RevisionCompactedException">The changes were compacted.</exception>
     public static (long Revision, long NeededBytes) Read(KvReader reader, WatchQuery query, long after, List<WatchMessage> into, long maxBytes = PieceBytes)
     {
@@ -46,7 +49,7 @@ public static class WatchHistory
                 }
             }
 
-            // If even the first message exceeds maxBytes, keep scanning its changes, so that the caller learns the message's full size.
+            // Scan the first message to its end even if it exceeds maxBytes, so that the caller learns its full size.
             return doneBytes + messageBytes <= maxBytes || into.Count == 0;
         });
 

@@ -25,7 +25,7 @@ public sealed record WatchedChange(KvItem Item, KvItem? Previous)
         => new(change.Item.ToItem(), withPrevious && change.TryGetPrevious(out KvItemSpan previous) ? previous.ToItem() : null);
 }
 
-/// <summary>All changes of one revision that a watch reports. Immutable once it is published.</summary>
+/// <summary>All changes of one revision that a watch reports. A message must not change once it is published.</summary>
 public sealed class WatchMessage(long revision)
 {
     private readonly List<WatchedChange> _changes = new(capacity: 1);

@@ -47,7 +47,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
             Release(command, isAdmitted);
             if (isNew)
             {
-                // Refusing is safe: the command has not arrived before, and any later duplicate is dropped.
+                // The command can safely be refused, because this is its first copy and any later copy will be dropped.
                 responder.Add(request.From, command.Id, leadsTerm ? OutcomeOf(input.Refusal) : ForwardOutcome.NotLeader);
             }
         }
@@ -65,12 +65,12 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         {
             if (responder.Find(query.From, id) is null && !_deduplicator.Remembers(query.Term))
             {
-                // This node no longer remembers the query's term, as after a restart, so the outcome is unknown.
+                // The outcome is unknown, because this node no longer remembers the commands of the queried term (for example, after a restart).
                 responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.Unknown, default));
             }
             else if (responder.Find(query.From, id) is null && _deduplicator.Check(query.Term, query.From, id) == DeduplicationResult.New)
             {
-                // The command was lost in transit. If a copy of the command arrives later, it is rejected.
+                // The forwarded command never reached this node. If a copy of the command arrives later, it is rejected.
                 responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.NotLeader, default));
             }
         }

@@ -45,7 +45,8 @@ internal sealed class ForwardResponder(LoopContext context)
     public void Remember(NodeId to, in ForwardedResult response) => PeerOf(to).Recent.Add(response);
 
     /// <summary>Resends the cached responses that a member has requested. The responses use the control channel, because the bulk channel may be broken or
-    /// full. An "unknown" outcome uses the bulk channel, so that it cannot overtake a real response that is merely delayed.</summary>
+    /// full. A response with an unknown outcome is sent on the bulk channel, so that it cannot overtake the original response if that is merely
+    /// delayed.</summary>
     public void Resend(ForwardQuery query)
     {
         ForwardResponseCache recent = PeerOf(query.From).Recent;

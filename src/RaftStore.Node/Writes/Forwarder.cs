@@ -12,11 +12,11 @@ namespace RaftStore.Node.Writes;
 /// <remarks>The caller gets its result once this node has applied the write too, so that a stale read on this node sees the write.</remarks>
 internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless, WaiterList<WriteWaiter> waiting, WriteTracer tracer, WriteFinisher finish)
 {
-    /// <summary>How many heartbeat intervals to wait for responses from a former leader. If the former leader is connected to the new leader, it responds
-    /// within one or two intervals.</summary>
+    /// <summary>How many heartbeat intervals to wait for responses from a former leader. A former leader that is in contact with the new leader responds within
+    /// one or two heartbeat intervals.</summary>
     private const int LateHeartbeats = 5;
 
-    /// <summary>A response is overdue after this many heartbeat intervals. Most responses arrive within one interval.</summary>
+    /// <summary>A response is overdue after this many heartbeat intervals. Most responses arrive within one heartbeat interval.</summary>
     private const int OverdueHeartbeats = 2;
 
     private readonly PendingWriteTable _pending = new();
@@ -62,7 +62,7 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
             {
                 if (IsOverdue(write))
                 {
-                    // Send the next query at once: more responses may be lost than the last query could list.
+                    // Ask for the remaining overdue responses at once. One query holds a limited number of ids, so the last query may not have listed them all.
                     _nextQueryMs = context.NowMs;
                 }
 
@@ -101,8 +101,8 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
     }
 
-    /// <summary>Stops looking for the pending writes in the log. An installed snapshot may cover the entries of forwarded writes, so this node may never apply
-    /// those entries.</summary>
+    /// <summary>Stops expecting the log to reveal the outcomes of the pending writes. An installed snapshot may cover the entries of forwarded writes, so this
+    /// node may never apply those entries.</summary>
     public void SnapshotInstalled()
     {
         for (WriteWaiter? write = _pending.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
@@ -123,7 +123,7 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
         else if (change.Channel == PeerChannel.Bulk)
         {
-            // The responses are lost with the connection. The writes may have been applied, or may still be applied later.
+            // When the connection is lost, the leader's responses in flight are lost too. The writes may have been applied, or may still be applied later.
             GiveUp(write => write.ForwardedTo == change.Peer && !write.RecordsOrigin);
         }
     }
@@ -191,8 +191,8 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
     }
 
-    // If a former leader is hung or partitioned, only the log can show what happened to the writes forwarded to it. Fail a write early if its outcome cannot be
-    // learned from the log, or if there has been no leader for too long.
+    // A former leader that is hung or partitioned does not respond, so only the log can reveal the outcomes of the writes that it received. If the log cannot
+    // reveal a write's outcome, fail the write before its deadline. Also fail the pending writes if there has been no leader for too long.
     private void GiveUpFormerLeaders()
     {
         if (context.NowMs - _followedSinceMs < (long)LateHeartbeats * context.Options.Raft.HeartbeatIntervalMs)
@@ -206,7 +206,8 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
     }
 
-    // Responses can be lost when a connection is replaced, and the leader may not notice. If the writes are merely slow, the leader ignores the query.
+    // Responses can be lost when a connection is replaced, and the leader may not notice. Querying too early is harmless, because the leader ignores queries
+    // about writes that are still in progress.
     private void QueryOverdue()
     {
         if (context.NowMs < _nextQueryMs || _pending.First is not { } oldest || !IsOverdue(oldest))

@@ -14,8 +14,8 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
     /// <summary>Starts a new proposal.</summary>
     public void Begin()
     {
-        // Limit the bytes waiting for the disk as well as the bytes waiting to be applied. A leader with a slow disk can apply an entry before it has written
-        // the entry. PendingBytes counts every large log record twice, so divide it by two.
+        // Limit the unwritten bytes as well as the unapplied bytes. Entries commit once a majority has them, so a leader with a slow disk can apply entries
+        // that it has not written yet. PendingBytes is halved because it counts each large log record at twice its size.
         _bytesLeft = context.Options.Raft.MaxUnappliedBytes - Math.Max(context.Core.UnappliedBytes, log.PendingBytes / 2);
         _logCost = 0;
         _isFirst = true;
@@ -49,8 +49,8 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
 
         if (neverFits || (!freesSpace && !(log.HasSpace && context.Core.HasCapacityOnMajority)))
         {
-            // A leader with a full disk transfers leadership if a majority has capacity. Refuse a forwarded write with the reason Overloaded, because the
-            // follower would retry too soon after NoLeader.
+            // A leader with a full disk transfers leadership if a majority has capacity. Refuse a forwarded write as Overloaded rather than NoLeader, because
+            // NoLeader would make the follower retry too soon.
             bool transfersLeadership = !freesSpace && !log.HasSpace && context.Core.HasCapacityOnMajority
                 && !context.Core.Configuration.IsSoleVoter(context.Self);
             return !transfersLeadership ? RefusalReason.DiskFull : write.IsLocal ? RefusalReason.NoLeader : RefusalReason.Overloaded;

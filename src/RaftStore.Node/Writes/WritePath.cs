@@ -154,7 +154,7 @@ internal sealed class WritePath : LoopComponent
     {
         if (entry.Id.Term > _appliedTerm)
         {
-            // Terms never decrease within a log. Once an entry of a new term is applied, no write of an earlier term can follow.
+            // Terms never decrease within a log. Once an entry of a new term is applied, the pending writes of earlier terms can no longer commit.
             _appliedTerm = entry.Id.Term;
             _proposed.TermBegan(_appliedTerm);
             _forwarder.TermBegan(_appliedTerm);
@@ -170,7 +170,8 @@ internal sealed class WritePath : LoopComponent
     /// <inheritdoc cref="ProposedWrites.StatePublished"/>
     public void StatePublished() => _proposed.StatePublished();
 
-    /// <summary>Handles a snapshot that replaces the entries up to <paramref name="index"/>, which this node will never apply itself.</summary>
+    /// <summary>Handles an installed snapshot that covers the log up to <paramref name="index"/>. This node skips the covered entries instead of applying
+    /// them.</summary>
     public void SnapshotInstalled(long index)
     {
         _proposed.SnapshotInstalled(index);
@@ -236,7 +237,7 @@ internal sealed class WritePath : LoopComponent
         _candidates.Clear();
     }
 
-    // End the batch after a command that is slow to apply. Writes become visible, and memory is reclaimed, only between batches.
+    // Start a new batch after a command that may be slow to apply. The store publishes writes and reclaims memory only at the end of a batch.
     private int CountForOneProposal(int first)
     {
         int last = first;
@@ -355,7 +356,7 @@ internal sealed class WritePath : LoopComponent
             return;
         }
 
-        // When the outcome is unknown, the forwarding member has already timed out, or will give up on the write when it loses the connection.
+        // Report the outcome to the member that forwarded the write.
         _responder.Add(write.Origin, write.OriginId, ForwardHandler.OutcomeOf(outcome), outcome.Result);
         write.Reset();
     }

@@ -12,7 +12,7 @@ internal sealed class WriteTracer(LoopContext context, PeerRpc rpc)
     /// <summary>How often a follower asks again if the leader does not accept trace contexts. The leader may turn tracing on later.</summary>
     private const int AskIntervalMs = 1000;
 
-    // These queues need no size limit, because the leader already limits its unapplied entries.
+    // The two span queues need no size limit, because the leader already limits its unapplied entries.
     private readonly Queue<(EntryId Entry, Activity Span)> _unsynced = new();
     private readonly Queue<(EntryId Entry, Activity Span, RequestTrace Trace)> _uncommitted = new();
     private (NodeId Leader, long Term)? _accepting;
@@ -36,8 +36,8 @@ internal sealed class WriteTracer(LoopContext context, PeerRpc rpc)
         }
     }
 
-    /// <summary>Ends the spans of the entries that are now durable or committed. Entries of an earlier term are dropped, because they may have been
-    /// overwritten.</summary>
+    /// <summary>Ends the spans of the entries that are now durable or committed. Entries from an earlier term are no longer traced, because a later leader may
+    /// have overwritten them.</summary>
     public void Advance()
     {
         RaftNode core = context.Core;

@@ -33,7 +33,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>Advances the node's clock and runs all timers that are due.</summary>
-    /// <param name="nowMs">Monotonic time in milliseconds. A value lower than the previous one is ignored.</param>
+    /// <param name="nowMs">Monotonic time in milliseconds. A time earlier than that of the previous call is ignored.</param>
     public void Tick(long nowMs)
     {
         if (nowMs >= _state.NowMs)
@@ -138,11 +138,12 @@ public sealed partial class RaftNode
     /// <param name="target">The voter that should lead; <see cref="NodeId.None"/> lets the leader choose the best voter.</param>
     public TransferStatus TransferLeadership(NodeId target) => _role.TransferLeadership(target);
 
-    /// <summary>Asks for the index that a linearizable read must wait for; a follower forwards the request to the leader. A later <see cref="Ready"/> reports
-    /// success or failure.</summary>
+    /// <summary>Asks for the index that a linearizable read must wait for; a follower forwards the request to the leader. The read index, or the failure to get
+    /// it, is reported in a later <see cref="Ready"/>.</summary>
     public void ReadIndex(ReadId id) => _role.ReadIndex(id);
 
-    /// <summary>Accepts a commit index that was piggybacked on a non-Raft message. The index is ignored unless the sender is the current leader.</summary>
+    /// <summary>Accepts a commit index that was piggybacked on a non-Raft message. The commit index is ignored unless the message came from the current
+    /// leader.</summary>
     public void LearnCommit(Message carrier, long commitIndex)
     {
         if (_role is Follower follower && (carrier.From, carrier.Term) == (follower.LeaderId, Term))
@@ -151,7 +152,7 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Returns the work to do now. Call this after every series of inputs, until the result is empty.</summary>
+    /// <summary>Returns the core's pending output for the caller to process. Call this after every series of inputs, until the result is empty.</summary>
     public Ready TakeReady()
     {
         ReadyBuilder output = _state.Output;
@@ -163,15 +164,15 @@ public sealed partial class RaftNode
 
     /// <summary>Returns the next committed batch after the given entry, or null. The batch may not be durable on this node yet. Committed batches are not part
     /// of a <see cref="Ready"/>, so that the caller can apply them at its own pace.</summary>
-    /// <param name="afterIndex">The last index of the previous batch, which must not be below the applied index.</param>
+    /// <param name="afterIndex">The last index of the previous batch; must be at least the applied index.</param>
     public EntryBatch? NextToApply(long afterIndex) => _state.NextToApply(afterIndex);
 
     /// <summary>Call this once the batches up to the given index are applied and visible to readers.</summary>
     /// <exception cref="RaftInvariantException">The given index was already applied, or is not the last index of a committed batch.</exception>
     public void Applied(long index) => _state.ApplyTo(index, _role is Leader leader ? leader.ReplicatedIndex : index);
 
-    /// <summary>Call this once the disk has made the given persist request durable. Requests finish in order, so a token also covers all earlier
-    /// requests.</summary>
+    /// <summary>Call this once the disk has made the given persist request durable. Persist requests finish in order, so reporting one request also reports all
+    /// earlier requests as durable.</summary>
     /// <exception cref="RaftInvariantException">The token does not belong to any persist request.</exception>
     public void Persisted(PersistToken token)
     {
@@ -191,7 +192,7 @@ public sealed partial class RaftNode
     /// voters.</summary>
     public void Drain() => _state.IsDraining = true;
 
-    /// <summary>Why this node last stopped leading. Ignore the step-down reason while this node is the leader.</summary>
+    /// <summary>Why this node last stopped leading. The step-down reason is meaningless while this node is the leader.</summary>
     public StepDownReason StepDownReason => _state.StepDownReason;
 
     /// <summary>False if too few voters have log space. Without log space on a majority, this leader's proposals might never commit.</summary>
@@ -210,7 +211,8 @@ public sealed partial class RaftNode
     public void PeerDisconnected(NodeId peer) => Become(_role.PeerDisconnected(peer));
 
     /// <summary>Call this if a disconnected peer accepts no new connection, or has restarted. If the peer is the leader, this node starts a
-    /// pre-vote without waiting for its election timeout. A mistaken call is safe: voters that still hear from the leader reject the pre-vote.</summary>
+    /// pre-vote without waiting for its election timeout. Wrongly reporting a live leader as down is safe, because voters that still hear from the leader
+    /// reject the pre-vote.</summary>
     /// <returns>True if this node has stopped following its leader.</returns>
     public bool PeerDown(NodeId peer)
     {
@@ -219,7 +221,8 @@ public sealed partial class RaftNode
         return _role != before;
     }
 
-    /// <summary>Call this when the state machine is corrupt but the log is intact. The node keeps voting and replicating, but does not lead.</summary>
+    /// <summary>Call this when the state machine is corrupt but the log is intact. After this call, the node still votes and replicates the log, but does not
+    /// act as leader.</summary>
     public void ForbidLeading()
     {
         _state.MayLead = false;
@@ -230,16 +233,16 @@ public sealed partial class RaftNode
     /// <summary>Call this when the state machine is repaired. After this call, the node may campaign and lead again.</summary>
     public void AllowLeading() => _state.MayLead = true;
 
-    /// <summary>While true, <see cref="NextToApply"/> returns nothing. The node keeps voting and replicating while it fetches a snapshot to replace its
-    /// state.</summary>
+    /// <summary>True if applying is paused, so that <see cref="NextToApply"/> returns null. The node keeps voting and replicating while it fetches a snapshot
+    /// to replace its state.</summary>
     public bool IsApplyPaused
     {
         get => _state.IsApplyPaused;
         set => _state.IsApplyPaused = value;
     }
 
-    /// <summary>Replaces this node's applied state with a durable snapshot. All of the snapshot's entries must be committed here. The log is unchanged. The
-    /// caller must switch to the new state now, before it applies anything else.</summary>
+    /// <summary>Replaces this node's applied state with a durable snapshot. This node must already have committed all of the snapshot's entries. The log is
+    /// unchanged. The caller must switch to the new state now, before it applies anything else.</summary>
     /// <exception cref="RaftInvariantException">The snapshot's last index is below the applied index, above the commit index, or inside a batch.</exception>
     public void ReplaceState(SnapshotMetadata snapshot) => _state.ReplaceState(snapshot.LastIncluded);
 
@@ -269,7 +272,7 @@ public sealed partial class RaftNode
         bool wasReset = _state.Install(snapshot);
         if (wasReset && _role is PreCandidate or Candidate)
         {
-            // Abandon the campaign: its vote requests went to the voters of the configuration that the snapshot replaced.
+            // Abandon the campaign, because the snapshot has replaced the configuration and the voters may have changed.
             Become(new Follower(_state));
         }
 
@@ -305,7 +308,7 @@ public sealed partial class RaftNode
                 _state.DroppedMessages++;
                 return;
             case AppendEntries or Heartbeat or Protocol.InstallSnapshot or TimeoutNow:
-                // Figure 2, rules for candidates: only the leader of the term sends these messages.
+                // Only the leader of the term sends these messages, so a candidate becomes a follower (Figure 2, rules for candidates).
                 if (_role is PreCandidate or Candidate)
                 {
                     Become(new Follower(_state));
@@ -323,8 +326,9 @@ public sealed partial class RaftNode
         Become(_role.Step(message));
     }
 
-    // Figure 2, rules for all servers: a higher term makes every node a follower. The election timer is not reset; otherwise a candidate that cannot win would
-    // delay other campaigns. A leader that steps down does reset its election timer, because the timer does not run on a leader.
+    // Figure 2, rules for all servers: a higher term makes every node a follower. A higher term does not reset the election timer, so that a candidate that
+    // cannot win does not delay other nodes' campaigns. Only a leader resets its election timer when it steps down, because the timer was not running while it
+    // led.
     private void EnterTerm(long term)
     {
         if (_role.Kind == RaftRole.Leader)

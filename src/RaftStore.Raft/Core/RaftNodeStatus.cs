@@ -24,7 +24,7 @@ public sealed partial class RaftNode
     public bool IsInContactWithLeader => _role.IsInContactWithLeader;
 
     /// <summary>True if a new leader is expected at any moment, because a failover or a leadership transfer began less than the minimum election timeout ago.
-    /// An ordinary election timeout does not set this property.</summary>
+    /// An election that starts after an ordinary election timeout does not count as a failover.</summary>
     public bool ExpectsLeader => _state.NowMs < _successorDueMs;
 
     /// <summary>True if this node leads and has applied its term's no-op.</summary>
@@ -78,7 +78,7 @@ public sealed partial class RaftNode
     public long LogMemoryBytes => _state.Log.UnappliedBytes + _state.Log.AppliedBytes;
 
     /// <summary>How many messages were dropped as invalid: wrong recipient, not a member, misaligned batches, numbers out of range, or a second leader in one
-    /// term. The count excludes stale messages.</summary>
+    /// term. Messages that are merely stale do not count as invalid.</summary>
     public long DroppedMessages => _state.DroppedMessages;
 
     /// <summary>The in-memory log, exposed so that simulations can check invariants between steps.</summary>

@@ -10,26 +10,27 @@ namespace RaftStore.Raft.Core;
 /// <remarks>
 /// <list type="bullet">
 /// <item>A member's term is accepted unless it is implausibly far ahead (<see cref="MaxTermsAhead"/>).</item>
-/// <item>While there is a leader, an unknown sender cannot change this node's term or role. However, an unknown sender may be a new member that is not in this
-/// node's log yet. A newly added member may even be the only node that can win an election (thesis §4.1). Once this node has had no leader for a long time, it
-/// accepts messages from unknown senders.</item> </list>
+/// <item>While there is a leader, an unknown sender cannot change this node's term or role. Unknown senders cannot be ignored forever, because this node's log
+/// may not list a new member yet. A newly added member may even be the only node that can win an election (thesis §4.1). This node therefore accepts messages
+/// from unknown senders after a long time without a leader.</item> </list>
 /// </remarks>
 internal sealed class TermGuard(CoreState state)
 {
-    /// <summary>How far a term may exceed the highest term seen from a member. The limit lets a node rejoin after twelve days offline, even if the cluster held
-    /// an election every second.</summary>
+    /// <summary>How far a message's term may exceed the highest term that this node has seen from any member. The limit is high enough for a node to rejoin
+    /// after twelve days offline, even if the cluster held an election every second.</summary>
     public const long MaxTermsAhead = 1 << 20;
 
-    /// <summary>How far a non-member's term may exceed the highest term seen from a member. This limit is far below <see cref="MaxTermsAhead"/>, so that the
-    /// other members still accept this node's messages after it adopts a non-member's term.</summary>
+    /// <summary>How far a non-member's term may exceed the highest term seen from a member. The limit for non-members is far below <see cref="MaxTermsAhead"/>.
+    /// The low limit ensures that the members still accept this node's messages after it adopts a non-member's term.</summary>
     public const long MaxNonMemberTermsAhead = MaxTermsAhead / 64;
 
-    /// <summary>The highest term accepted from a member. Terms from non-members are not recorded. If non-members could raise this value, they could push this
-    /// node's term so high that the members would reject its messages.</summary>
+    /// <summary>The highest term accepted from a member. The terms of non-members are not counted, because non-members could then raise this node's term step
+    /// by step, until the members rejected its messages.</summary>
     private long _highestMemberTerm = state.Term;
 
-    /// <summary>True if this sender may send this kind of message. A removed node may not campaign. A response is accepted only if a request was sent to that
-    /// node. Messages from a leader are accepted until that leader's removal is committed.</summary>
+    /// <summary>True if this node accepts this kind of message from the message's sender. A removed node may not campaign. A response from a non-member is
+    /// accepted only if this node expects it. A leader that is being removed from the cluster may keep sending messages until its removal is
+    /// committed.</summary>
     public bool MayReceive(Message message, Role role) => message switch
     {
         PreVoteRequest or VoteRequest => !state.Configuration.WasRemoved(message.From) && !state.IsReadReplica,
@@ -64,8 +65,8 @@ internal sealed class TermGuard(CoreState state)
     private bool IsPlausible(long term, bool isTrusted)
         => isTrusted ? term <= _highestMemberTerm + MaxTermsAhead : state.IsLongWithoutLeader && term <= _highestMemberTerm + MaxNonMemberTermsAhead;
 
-    // Also trust the leader, and the candidate that this node voted for. A leader or a candidate may have joined so recently that this node's log does not list
-    // it yet.
+    // Besides the known members, trust the current leader and the candidate that this node voted for. A leader or a candidate may have joined so recently that
+    // this node's log does not list it yet.
     private bool IsTrusted(NodeId from, Role role)
         => state.Knows(from) || role.LeaderId == from || state.HardState.VotedFor == from || role.ExpectsResponsesFrom(from);
 }

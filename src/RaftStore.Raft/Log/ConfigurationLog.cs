@@ -9,8 +9,8 @@ internal sealed class ConfigurationLog
 {
     private readonly List<(long Index, Configuration Configuration)> _entries = [];
 
-    // A joining node starts with the current members and then replays older configurations. Keep the initial configuration, so that the node still recognizes
-    // the current members during the replay.
+    // A joining node is given the current member list, but the log that it then replays contains older configurations. Keep the starting configuration, so that
+    // a joining node still recognizes the current members while it replays the log.
     private readonly Configuration _first;
 
     /// <summary>Starts with the configuration that is active after entry <paramref name="index"/>.</summary>
@@ -40,7 +40,7 @@ internal sealed class ConfigurationLog
         return _first.IsMember(id);
     }
 
-    /// <summary>The configuration that is active after the given index. The index must not be below the applied index.</summary>
+    /// <summary>The configuration that is active after the given index. The given index must be at least the applied index.</summary>
     public Configuration At(long index)
     {
         for (int position = _entries.Count - 1; position > 0; position--)

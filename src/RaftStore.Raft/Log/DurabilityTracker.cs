@@ -1,9 +1,10 @@
 namespace RaftStore.Raft.Log;
 
 /// <summary>Tracks which part of the log is on disk. The disk reports which request it has finished. Entries may be truncated and replaced while a request is
-/// in progress. When a write of truncated entries completes, the new entries at the same indexes must not count as durable (an ABA problem).</summary>
-/// <remarks>Invariants: <see cref="DurableIndex"/> decreases only in <see cref="Truncated"/>. An outstanding request does not cover entries that were truncated
-/// after the request was made.</remarks>
+/// in progress. If entries are replaced while they are being written, the finished write must not mark their replacements as durable (an ABA
+/// problem).</summary>
+/// <remarks>Invariants: <see cref="DurableIndex"/> decreases only in <see cref="Truncated"/>. After a truncation, earlier write requests can no longer mark the
+/// truncated indexes as durable.</remarks>
 internal sealed class DurabilityTracker(long durableIndex)
 {
     private readonly List<PendingWrite> _outstanding = [];

@@ -132,7 +132,8 @@ public sealed class EntryBatch
     /// <param name="clusterTimeMs">Cluster time in milliseconds.</param>
     /// <param name="kind">The <see cref="EntryKind"/> that all entries in the batch share.</param>
     /// <param name="payloads">The payloads; at least one.</param>
-    /// <param name="maxBytes">The maximum batch size. The batch takes as many payloads as fit, but at least one; see <see cref="Count"/>.</param>
+    /// <param name="maxBytes">The maximum batch size. The batch includes as many payloads as fit, but always at least one. <see cref="Count"/> tells how many
+    /// payloads were included.</param>
     /// <param name="origins">For commands: the origin of each payload, or empty.</param>
     public static EntryBatch Seal(
         EntryId first, long clusterTimeMs, EntryKind kind, ReadOnlySpan<ReadOnlyMemory<byte>> payloads, int maxBytes = int.MaxValue,
@@ -205,7 +206,7 @@ public sealed class EntryBatch
     }
 
     /// <summary>Validates a batch like <see cref="TryDecode"/>, but copies the batch only if the caller needs it.</summary>
-    /// <param name="wantedAfter">The batch is copied only if it ends after this index.</param>
+    /// <param name="wantedAfter">The batch is copied only if its last index is higher than this index.</param>
     /// <param name="range">The range of the batch's entries, if the batch is valid.</param>
     /// <param name="batch">A copy of the batch; null if the batch is invalid or the caller does not need it.</param>
     /// <returns>False if the bytes are not a valid batch.</returns>

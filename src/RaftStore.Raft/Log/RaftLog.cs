@@ -7,8 +7,8 @@ namespace RaftStore.Raft.Log;
 /// </remarks>
 internal sealed class RaftLog
 {
-    /// <summary>Entries that every follower already has are kept in case the leader changes. Fully replicated entries may use 1/32 of the memory that is
-    /// reserved for lagging followers.</summary>
+    /// <summary>Entries that every follower already has are kept in case the leader changes. The memory limit for such fully replicated entries is 1/32 of the
+    /// limit for entries that lagging followers need.</summary>
     private const int ReplicatedDivisor = 32;
 
     private readonly long _catchUpBytes;
@@ -18,7 +18,8 @@ internal sealed class RaftLog
     private int _head;
     private long _appliedBytes;
 
-    /// <summary>Creates an empty log after <paramref name="start"/>. All entries up to <paramref name="start"/> count as applied.</summary>
+    /// <summary>Creates an empty log whose first entry will follow the entry <paramref name="start"/>. All entries up to <paramref name="start"/> count as
+    /// applied.</summary>
     public RaftLog(EntryId start, long clusterTimeMs, long catchUpBytes)
     {
         Base = start;
@@ -54,8 +55,8 @@ internal sealed class RaftLog
     /// <summary>The batch at the given position; 0 is the oldest in memory.</summary>
     public EntryBatch this[int position] => _ring[(_head + position) & (_ring.Length - 1)];
 
-    /// <summary>The position of the batch that holds <paramref name="index"/>, or <see cref="Count"/> if the log ends before that index. The index must be
-    /// after <see cref="Base"/>.</summary>
+    /// <summary>The position of the batch that holds <paramref name="index"/>, or <see cref="Count"/> if the log ends before that index. The given index must
+    /// be higher than the index of <see cref="Base"/>.</summary>
     public int PositionOf(long index)
     {
         Invariant.Check(index > Base.Index, $"entry {index} is not in memory, which begins after {Base}");
@@ -178,9 +179,9 @@ internal sealed class RaftLog
 
     /// <summary>Evicts the oldest applied batches until the rest fit in the memory reserved for lagging followers. Only durable batches are evicted, so they
     /// can be reread from disk.</summary>
-    /// <param name="durableIndex">The last entry in the log on disk.</param>
-    /// <param name="replicatedIndex">The highest index that every follower has replicated. Fully replicated entries are evicted early to keep the heap small.
-    /// A batch that lives long enough to reach an older GC generation adds several times its size to the heap.</param>
+    /// <param name="durableIndex">The index of the last entry that is durable on disk.</param>
+    /// <param name="replicatedIndex">The highest index that every follower has replicated. Entries that every follower already has are evicted early, to keep
+    /// the heap small. A batch that lives long enough to reach an older GC generation adds several times its size to the heap.</param>
     public void Evict(long durableIndex, long replicatedIndex = 0)
     {
         long last = Math.Min(AppliedIndex, durableIndex);

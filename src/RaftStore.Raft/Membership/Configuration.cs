@@ -22,7 +22,7 @@ public sealed class Configuration
 
     /// <summary>Creates any configuration.</summary>
     /// <param name="voters">The voters of this configuration.</param>
-    /// <param name="outgoing">In a joint configuration: all old voters, including those that stay. Otherwise empty.</param>
+    /// <param name="outgoing">All voters from before the change, including those that remain voters; empty unless the configuration is joint.</param>
     /// <param name="learners">The members that receive the log but do not vote.</param>
     /// <param name="nextId">The id for the next member. If necessary, the next id is raised to one more than the highest member id.</param>
     /// <exception cref="ArgumentException">There is no voter, an id is 0, two different members have the same id, or a name occurs twice.</exception>
@@ -113,8 +113,8 @@ public sealed class Configuration
             NextId);
     }
 
-    /// <summary>Ends the change (thesis §4.3, C_new). After the change, decisions need only a majority of the new voters. Old voters that are not among the new
-    /// voters are removed.</summary>
+    /// <summary>Leaves the joint configuration, which completes a change of voters (thesis §4.3, C_new). After the change, decisions need only a majority of
+    /// the new voters. Old voters that are not among the new voters are removed.</summary>
     internal Configuration Leave()
     {
         Invariant.Check(IsJoint, $"a change of {VoterIds.Length} voters cannot end, because none began");

@@ -30,7 +30,7 @@ public sealed record LearnerAddition(string Name, string PeerAddress, string Cli
     public override bool HasPlacement => Zone.Length > 0 || LeaderPriority != 0 || IsReadReplica;
 }
 
-/// <summary>Promotes a learner to a voter. The request is refused until the learner has caught up.</summary>
+/// <summary>Promotes a learner to a voter. The promotion is refused if the learner has not caught up with the leader's log.</summary>
 public sealed record LearnerPromotion(NodeId Id) : MembershipChange;
 
 /// <summary>Removes a member. The removed member's id is never reused.</summary>

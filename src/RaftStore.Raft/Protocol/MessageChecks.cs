@@ -3,10 +3,10 @@ using RaftStore.Raft.Log;
 namespace RaftStore.Raft.Protocol;
 
 /// <summary>Checks whether an honest member could have sent a message. Peers may have bugs, so a message that fails these checks is dropped and counted. The
-/// checks also keep numbers that could overflow away from the Raft core.</summary>
+/// checks also reject numbers that are large enough to cause an overflow in the Raft core.</summary>
 internal static class MessageChecks
 {
-    /// <summary>Terms, indexes and times above this are invalid. The limit ensures that adding two valid numbers cannot overflow.</summary>
+    /// <summary>The highest valid term, index or time. The limit ensures that adding two valid numbers cannot overflow.</summary>
     private const long Highest = 1L << 60;
 
     /// <summary>True if the message is well-formed, regardless of this node's state.</summary>

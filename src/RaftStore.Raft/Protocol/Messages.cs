@@ -27,7 +27,8 @@ public sealed record VoteRequest(NodeId From, NodeId To, long Term, EntryId Last
 public sealed record VoteResponse(NodeId From, NodeId To, long Term, bool VoteGranted) : Message(From, To, Term);
 
 /// <summary>AppendEntries of Figure 2, for entries and for probing. Heartbeats are a separate message, so that they never queue behind data.</summary>
-/// <param name="PrevLog">The entry just before <paramref name="Batches"/>; it always ends a batch.</param>
+/// <param name="PrevLog">The log entry that precedes the entries in <paramref name="Batches"/>. The preceding entry is always the last entry of its
+/// batch.</param>
 /// <param name="Batches">Contiguous sealed batches; empty when probing.</param>
 /// <param name="LeaderCommit">The leader's commit index. The receiver commits only entries that are known to match the leader's log.</param>
 public sealed record AppendEntries(NodeId From, NodeId To, long Term, EntryId PrevLog, ImmutableArray<EntryBatch> Batches, long LeaderCommit)
@@ -50,8 +51,8 @@ public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bo
 /// <param name="EchoedStampMs">The timestamp from the receiver's last heartbeat response, on the receiver's monotonic clock; -1 for none.</param>
 /// <param name="QuorumAgeMs">How long ago the leader last had contact with a quorum, measured when the heartbeat was sent.</param>
 /// <param name="CommitAtEcho">The leader's commit index, not capped at the receiver's match index. The receiver commits up to this index, or up to the last
-/// entry known to match the leader's log if that is lower. Once the receiver has applied this commit index, the receiver's state is stale by at most: the
-/// current time − <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/>.</param>
+/// entry known to match the leader's log if that is lower. Once the receiver has applied this commit index, it can compute an upper bound on the age of its
+/// state: current time − <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/>.</param>
 public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCommit, long ReadRound, long EchoedStampMs, long QuorumAgeMs, long CommitAtEcho)
     : Message(From, To, Term)
 {
@@ -74,7 +75,8 @@ public sealed record HeartbeatResponse(NodeId From, NodeId To, long Term, long R
     public bool MayLead { get; init; } = true;
 }
 
-/// <summary>Asks a follower to campaign at once (thesis §3.10). The leader normally sends this message once the follower has the whole log.</summary>
+/// <summary>Asks a follower to campaign at once (thesis §3.10). During a leadership transfer, the leader normally sends this message once the follower has
+/// caught up.</summary>
 public sealed record TimeoutNow(NodeId From, NodeId To, long Term) : Message(From, To, Term);
 
 /// <summary>Measures the round trip between two voters, in any role.</summary>
@@ -86,10 +88,10 @@ public sealed record RoundTripProbe(NodeId From, NodeId To, long Term, long Stam
 public sealed record RoundTripResponse(NodeId From, NodeId To, long Term, long StampMs, VoterHealthReport Report) : Message(From, To, Term);
 
 /// <summary>A voter's health and latency, which the leader uses to choose a successor. Times are in milliseconds.</summary>
-/// <param name="IsHealthy">False if the voter is stopping, recently had a slow disk, or recently could not reach a quorum. If true,
-/// <paramref name="RoundTripMs"/> is known.</param>
+/// <param name="IsHealthy">False if the voter is stopping, recently had a slow disk, or recently could not reach a quorum. A healthy voter always reports a
+/// known <paramref name="RoundTripMs"/>.</param>
 /// <param name="RoundTripMs">An upper bound on the voter's round trip to its nearest quorum; -1 if unknown.</param>
-/// <param name="BaselineMs">The voter's lowest round trip so far; -1 if unknown.</param>
+/// <param name="BaselineMs">The shortest round trip to a quorum that the voter has measured so far; -1 if unknown.</param>
 /// <param name="ReachedVoters">How many other voters respond to this voter's probes.</param>
 /// <param name="ReturnDelayMs">How long the voter must be healthy before its higher priority lets it take over leadership.</param>
 public readonly record struct VoterHealthReport(bool IsHealthy, long RoundTripMs, long BaselineMs, long ReachedVoters, long ReturnDelayMs);
@@ -119,8 +121,8 @@ public sealed record InstallSnapshot(NodeId From, NodeId To, long Term, Snapshot
 /// <summary>The response to <see cref="InstallSnapshot"/>. The transfer is complete once the offset equals the file's length and <see cref="IsChecking"/> is
 /// false. A complete transfer means that the receiver installed the snapshot, or did not need it.</summary>
 /// <param name="LastIncluded">The snapshot that this response is about.</param>
-/// <param name="NextOffsetBytes">How many contiguous bytes of the file the receiver has. The sender continues at this offset, even after a lost
-/// connection.</param>
+/// <param name="NextOffsetBytes">How many contiguous bytes of the file the receiver has. The leader resumes sending the snapshot at this offset, even after a
+/// lost connection.</param>
 public sealed record InstallSnapshotResponse(NodeId From, NodeId To, long Term, EntryId LastIncluded, long NextOffsetBytes)
     : Message(From, To, Term)
 {

@@ -3,8 +3,8 @@ namespace RaftStore.Raft.Quorum;
 /// <summary>Pure functions that compute majorities.</summary>
 internal static class Majority
 {
-    /// <summary>The smallest number that is more than half of <paramref name="voters"/>. Any two groups of this size have a voter in common, even if the number
-    /// of voters is even.</summary>
+    /// <summary>The smallest number that is more than half of <paramref name="voters"/>. Any two majorities have a voter in common, even if the number of
+    /// voters is even.</summary>
     public static int Of(int voters)
     {
         Invariant.Check(voters > 0, $"{voters} voters have no majority");

@@ -19,7 +19,7 @@ internal sealed class ReadIndexQueue(int maxReads)
     /// <summary>The number of waiting reads.</summary>
     public int Count => _waiting.Count + _inRound.Count;
 
-    /// <summary>True if reads are waiting for a new round, and all reads of earlier rounds are finished.</summary>
+    /// <summary>True if reads are waiting for a new heartbeat round, and no read is still waiting for an earlier round.</summary>
     public bool WantsRound => _waiting.Count > 0 && _inRound.Count == 0;
 
     /// <summary>Adds a read.</summary>
@@ -49,8 +49,8 @@ internal sealed class ReadIndexQueue(int maxReads)
     }
 
     /// <summary>Starts the next round, and assigns <paramref name="readIndex"/> (the current commit index) to the waiting reads. The commit index may be out of
-    /// date until an entry of this term is committed, so pass null until then. If <paramref name="readIndex"/> is null, the reads wait for a later
-    /// round.</summary>
+    /// date until an entry of this term is committed, so pass null until then. If <paramref name="readIndex"/> is null, the queued reads wait for a later
+    /// heartbeat round.</summary>
     public void StartRound(long? readIndex)
     {
         Round++;
@@ -80,7 +80,7 @@ internal sealed class ReadIndexQueue(int maxReads)
         return false;
     }
 
-    /// <summary>Removes one read, confirmed or not, because this node no longer leads.</summary>
+    /// <summary>Removes one read from the queue, whether or not it is confirmed. Called when this node stops leading.</summary>
     public bool TryTakeAny(out LeaderConfirmedRead read)
     {
         if (TryTakeConfirmed(Round, out read))

@@ -8,7 +8,7 @@ namespace RaftStore.Raft.Reads;
 /// reads (thesis §6.4), and give the time of the last contact with a quorum.</summary>
 internal sealed class ReadIndexRounds
 {
-    /// <summary>The number of recent heartbeat rounds whose start times are kept. Responses to earlier rounds are too stale to be useful.</summary>
+    /// <summary>The number of recent heartbeat rounds whose start times are kept. A response to a forgotten round is too stale to be useful.</summary>
     private const int RememberedRounds = 64;
 
     private readonly CoreState _state;
@@ -39,9 +39,9 @@ internal sealed class ReadIndexRounds
     public bool TryAdd(NodeId from, ReadId id) => _reads.TryAdd(from, id);
 
     /// <summary>Confirms a follower's read without a heartbeat round, if the follower and this leader form a quorum, as in a cluster of three voters.</summary>
-    /// <remarks>The ReadIndex request proves that the follower was still in this term after the read began. Any election needs a vote from that follower or
-    /// from this leader, so no newer leader existed when the read began. This leader therefore has every write that was acknowledged before the read
-    /// began.</remarks>
+    /// <remarks>The ReadIndex request proves that the follower was still in this term after the read began. Any new leader needs a vote from the requesting
+    /// follower or from this leader, so no newer leader existed when the read began. Without a newer leader, this leader has every write that was acknowledged
+    /// before the read began.</remarks>
     public void ConfirmFollowerReads(bool hasCommittedInTerm)
     {
         while (hasCommittedInTerm && _reads.TryTakeWaiting(_isConfirmedByRequest, out LeaderConfirmedRead read))
@@ -95,8 +95,8 @@ internal sealed class ReadIndexRounds
 
         if (response.ReadRound >= follower.AcknowledgedRound)
         {
-            // Accept the follower's timestamp and applied index even if they have decreased. After a restart, a node's clock may start from zero, and its
-            // applied index may be lower.
+            // Accept the timestamp and applied index that the follower reports, even if they are lower than in its previous response. After a restart, a node's
+            // clock may start from zero, and its applied index may be lower.
             follower.StampMs = response.StampMs;
             follower.AppliedIndex = response.AppliedIndex;
             follower.Inflight.ArrivedTo(response.AppliedIndex);
@@ -157,8 +157,8 @@ internal sealed class ReadIndexRounds
 
     private void SendHeartbeat(Progress follower, bool hasCommittedInTerm)
     {
-        // Before an entry of this term is committed, the commit index may not cover entries that an earlier leader acknowledged. Until then, heartbeats do not
-        // echo the follower's timestamp, so the follower cannot compute its staleness from an outdated commit index.
+        // Before an entry of this term is committed, the commit index may not cover entries that an earlier leader acknowledged. A follower must not compute
+        // its staleness from an outdated commit index. Heartbeats echo the follower's timestamp only after the first commit in this term.
         long contactMs = QuorumContactMs();
         bool isBound = hasCommittedInTerm && contactMs >= 0;
         follower.SentCommitIndex = _state.CommitIndex;

@@ -3,8 +3,8 @@ namespace RaftStore.Raft.Replication;
 /// <summary>The AppendEntries messages that one follower has not acknowledged, oldest first. The window holds at most
 /// <see cref="RaftOptions.MaxInflightBytes"/> bytes, except for a single larger batch. At most <see cref="RaftOptions.MaxInflightMessages"/> messages may be in
 /// transit.</summary>
-/// <remarks>A follower whose disk hangs acknowledges nothing, but it still applies committed entries and reports its applied index. The leader keeps sending
-/// new entries to a follower with a hung disk until the unacknowledged bytes reach the limit.</remarks>
+/// <remarks>A follower whose disk hangs acknowledges nothing, but it still applies committed entries and reports its applied index. If a follower's disk hangs,
+/// the leader keeps sending new entries until the in-flight window is full.</remarks>
 internal sealed class InflightWindow(RaftOptions options)
 {
     private readonly Queue<(long LastIndex, long Bytes)> _unacknowledged = new();

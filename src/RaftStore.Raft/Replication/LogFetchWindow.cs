@@ -2,8 +2,8 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Raft.Replication;
 
-/// <summary>Entries prefetched from the log on disk for one lagging follower. The window holds at most twice <see cref="RaftOptions.LogFetchBytes"/>, except
-/// for a single larger batch.</summary>
+/// <summary>Entries prefetched from the log on disk for one lagging follower. At most twice <see cref="RaftOptions.LogFetchBytes"/> bytes are buffered, unless
+/// a single batch is larger.</summary>
 internal sealed class LogFetchWindow(RaftOptions options)
 {
     private RaftLog? _entries;
@@ -36,7 +36,7 @@ internal sealed class LogFetchWindow(RaftOptions options)
         return entries;
     }
 
-    /// <summary>Builds a request to fetch the entries after <paramref name="notAfter"/>; null if the same request is already in progress.</summary>
+    /// <summary>Builds a <see cref="LogFetchRequest"/>, or returns null if the same request is already in progress.</summary>
     public LogFetchRequest? Request(NodeId follower, long term, EntryId notAfter, long upTo)
     {
         if (_pending?.NotAfter.Index == notAfter.Index)

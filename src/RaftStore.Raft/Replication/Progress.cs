@@ -4,18 +4,18 @@ namespace RaftStore.Raft.Replication;
 /// <remarks> Invariants: <see cref="MatchIndex"/> &lt; <see cref="NextIndex"/> ≤ last + 1, and <see cref="NextIndex"/> begins a batch. <see cref="MatchIndex"/>
 /// never decreases.
 /// <list type="bullet">
-/// <item>Probe → Replicate: the follower accepted a probe, so its log matches up to there.</item>
+/// <item>Probe → Replicate: the follower accepted a probe, so its log matches the leader's log up to the probed entry.</item>
 /// <item>Replicate → Probe: the follower refused a request, or the connection broke.</item>
 /// <item>Probe or Replicate → Snapshot: the follower needs entries that the log on disk no longer holds.</item>
 /// <item>Snapshot → Probe: the snapshot transfer ended, or the follower reports that it has applied the entries that the leader purged.</item> </list> An open
-/// connection may be slow, but never loses messages. The leader therefore never resends entries just because a follower is silent. The leader first sends an
-/// empty AppendEntries, whose response shows whether entries were lost. </remarks>
+/// connection may be slow, but never loses messages. The leader never resends entries just because a follower is silent. If an acknowledgement is overdue, the
+/// leader sends an empty AppendEntries to find out whether entries were lost. </remarks>
 internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 {
     // The outstanding probe: its last entry (or PrevLog, for an empty probe) and its size in bytes. Null if no probe has been sent yet.
     private (EntryId Last, long Bytes)? _probe;
 
-    // When the leader began to wait for a response, and how long it waits before it sends an empty AppendEntries.
+    // The time at which the leader began to wait for a response, and the timeout after which the leader sends an empty AppendEntries.
     private long _awaitedSinceMs;
     private long _responseTimeoutMs = MinResponseTimeoutMs(options);
     private long _leftAtIndex = -1;
@@ -29,15 +29,16 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>matchIndex of Figure 2: the last entry known to be durable on the follower.</summary>
     public long MatchIndex { get; private set; }
 
-    /// <summary>nextIndex of Figure 2: where the next message begins. In the Replicate state, this index runs ahead of the acknowledged entries.</summary>
+    /// <summary>nextIndex of Figure 2: where the next message begins. In the Replicate state, the index advances when entries are sent, without waiting for an
+    /// acknowledgement.</summary>
     public long NextIndex { get; private set; } = nextIndex;
 
-    /// <summary>The highest possible term of the last entry that the follower shares with the leader. The leader uses this bound to find the last matching
-    /// entry on disk.</summary>
+    /// <summary>An upper bound on the term of the last entry that the follower and the leader have in common. When the leader searches its log on disk for that
+    /// entry, it skips entries with a higher term.</summary>
     public long MaxTerm => State == ProgressState.Probe ? _maxTerm : long.MaxValue;
 
-    /// <summary>The last entry sent to the follower, or the PrevLog of a message without entries. An empty AppendEntries uses this entry as its
-    /// PrevLog.</summary>
+    /// <summary>The last entry sent to the follower, or the PrevLog of a message without entries. The frontier becomes the PrevLog of the next empty
+    /// AppendEntries.</summary>
     public EntryId Frontier { get; private set; }
 
     /// <summary>The entries read from the log on disk for the follower.</summary>
@@ -149,10 +150,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         }
     }
 
-    /// <summary>In the Probe state, records that the follower has applied <paramref name="entry"/>. The logs match up to the applied entry, even if that entry
-    /// is not durable on the follower yet.</summary>
-    /// <param name="unacknowledged">The bytes that the follower has not acknowledged, as far as this leader knows. The unacknowledged bytes are added back to
-    /// the in-flight window, so that repeated reconnects cannot pile up entries on a follower whose disk is slow.</param>
+    /// <summary>Records that a follower in the Probe state has applied <paramref name="entry"/>. A follower's log matches the leader's log up to the follower's
+    /// last applied entry, even if that entry is not durable yet.</summary>
+    /// <param name="unacknowledged">The bytes that the follower has not acknowledged, as far as this leader knows. Unacknowledged bytes still count as in
+    /// flight after a reconnect. If they did not, each reconnect would send more entries to a follower whose disk is slow.</param>
     public void HasApplied(EntryId entry, long unacknowledged)
     {
         long index = entry.Index;
@@ -187,8 +188,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Inflight.Clear();
     }
 
-    /// <summary>Starts probing from the last entry whose index and term are at most those of <paramref name="highest"/>. The leader searches its log on disk
-    /// for the entry to probe from.</summary>
+    /// <summary>Starts probing from the last entry that has neither a higher index nor a higher term than <paramref name="highest"/>. The leader searches its
+    /// log on disk for the entry to probe from.</summary>
     public void BecomeProbeNotAfter(EntryId highest)
     {
         BecomeProbe(highest.Index + 1);
@@ -196,7 +197,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Fetched.Clear();
     }
 
-    /// <summary>Enters the Snapshot state until the follower reaches <paramref name="leastIndex"/>, which is the start of the leader's log on disk.</summary>
+    /// <summary>Enters the Snapshot state. The follower stays in the Snapshot state until it reaches <paramref name="leastIndex"/>, where the leader's log on
+    /// disk starts.</summary>
     public void BecomeSnapshot(long leastIndex)
     {
         State = ProgressState.Snapshot;
@@ -235,7 +237,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 
     private static long MinResponseTimeoutMs(RaftOptions options) => 2L * options.HeartbeatIntervalMs;
 
-    // The follower's log matches at the probe's PrevLog. Any unacknowledged entries in the probe still count as in flight.
+    // The follower's log matches the leader's log up to the probe's PrevLog. Any unacknowledged entries in the probe still count as in flight.
     private void ProbeAccepted(long matchIndex)
     {
         State = ProgressState.Replicate;

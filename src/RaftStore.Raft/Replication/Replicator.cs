@@ -11,14 +11,14 @@ namespace RaftStore.Raft.Replication;
 /// thesis §3.5).</summary>
 internal sealed class Replicator
 {
-    /// <summary>While a read replica catches up from the log on disk, its fetch size and in-flight limit are divided by this number. The limits are reduced
-    /// because many read replicas may be catching up at once.</summary>
+    /// <summary>While a read replica catches up from the log on disk, its fetch size and in-flight limit are divided by this number. Read replicas get lower
+    /// limits, because many of them may be catching up at once.</summary>
     private const int ReadReplicaDivisor = 4;
 
     private readonly CoreState _state;
     private Progress[] _followers = [];
 
-    // The current voters and the outgoing voters. A null element represents this node.
+    // The progress of the current voters and of the outgoing voters. In both arrays of voters, null stands for this node.
     private Progress?[] _voters = [];
     private Progress?[] _outgoing = [];
     private long[] _values = [];
@@ -103,7 +103,7 @@ internal sealed class Replicator
 
     /// <summary>The highest value that a majority of the voters has reached. In a joint configuration, a majority of the outgoing voters must also have reached
     /// the value.</summary>
-    /// <param name="own">The value that this node has reached; ignored if this node is not a voter.</param>
+    /// <param name="own">This node's own value, such as its durable index; ignored if this node is not a voter.</param>
     /// <param name="value">Gives a follower's value.</param>
     public long ReachedByMajority(long own, Func<Progress, long> value)
     {
@@ -111,8 +111,8 @@ internal sealed class Replicator
         return _outgoing.Length == 0 ? reached : Math.Min(reached, Reached(_outgoing, own, value));
     }
 
-    /// <summary>True if no voter's log is full, or if a majority of the voters still has log space. A follower counts towards that majority only if it has
-    /// responded recently and is nearly caught up, because a lagging follower needs its free space to catch up.</summary>
+    /// <summary>True if no voter's log is full, or if a majority of the voters still has log space. A follower counts as having log space only if it has
+    /// responded recently and is nearly caught up. A lagging follower needs its free space for the entries that it is missing.</summary>
     public bool HasCapacityOnMajority()
     {
         bool isAnyFull = !_state.Capacity.InLog;
@@ -126,8 +126,8 @@ internal sealed class Replicator
 
     /// <summary>True if a read replica is suspended because it is silent, or short of memory or disk space. A suspended replica receives only heartbeats, and
     /// the leader retains no entries for it. Commits do not depend on read replicas.</summary>
-    /// <remarks>A read replica that was removed for being silent stays suspended, so that it can rejoin. A replica that received its own removal entry would
-    /// apply the entry and stop.</remarks>
+    /// <remarks>When the leader removes a silent read replica, replication to that replica stays suspended. If a read replica received the entry that removes
+    /// it, the replica would shut down instead of rejoining.</remarks>
     public bool IsSuspended(Progress follower)
         => follower.IsReadReplica && !(follower.Capacity.IsEnough && IsResponsive(follower) && follower.SilentMs < _state.Options.ReadReplicaTimeoutMs);
 
@@ -155,8 +155,8 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Tells the followers that the last entry of the log is committed. Sends nothing while there are uncommitted entries. In the meantime, followers
-    /// learn the commit index from the next AppendEntries or from a later call to this method.</summary>
+    /// <summary>Tells the followers that the last entry of the log is committed. Sends nothing while there are uncommitted entries. If nothing is sent,
+    /// followers learn the commit index from the next AppendEntries or from a later call to this method.</summary>
     public void AnnounceCommit()
     {
         if (_state.CommitIndex < _state.Log.Last.Index)
@@ -200,8 +200,8 @@ internal sealed class Replicator
         return true;
     }
 
-    /// <summary>Called after a heartbeat response. Sends an empty AppendEntries if the follower's acknowledgement is overdue. Also resumes probing if the
-    /// follower no longer needs a snapshot.</summary>
+    /// <summary>Called after a heartbeat response. Sends an empty AppendEntries if the follower's acknowledgement is overdue. If the follower no longer needs a
+    /// snapshot, the leader resumes probing.</summary>
     public void OnHeartbeatResponse(Progress follower)
     {
         if (follower.State == ProgressState.Snapshot)
@@ -250,8 +250,8 @@ internal sealed class Replicator
                 follower.BecomeProbe(follower.MatchIndex + 1);
                 break;
             case ProgressState.Snapshot:
-                // Probe from the snapshot's last index or from the follower's applied index, whichever is higher. The response to the probe shows whether the
-                // two logs really match.
+                // Start the probe at the higher of two indexes: the snapshot's last index and the follower's applied index. The response to the probe shows
+                // whether the two logs really match.
                 ProbeNotAfter(follower, new EntryId(Math.Max(follower.SnapshotIndex, follower.AppliedIndex), long.MaxValue));
                 break;
             default:
@@ -279,7 +279,7 @@ internal sealed class Replicator
     }
 
     // If a follower has applied every entry before its NextIndex, those entries match the leader's log. A follower whose disk hangs cannot acknowledge the
-    // probe, so its applied index is the only evidence of a match.
+    // probe, so only its applied index shows that its log matches the leader's.
     private void ResumeAfterApplied(Progress follower)
     {
         long applied = follower.AppliedIndex;
@@ -333,8 +333,9 @@ internal sealed class Replicator
         return Majority.Reached(_values.AsSpan(0, voters.Length));
     }
 
-    // The hint in a rejection is the follower's last entry that could match the leader's log. The leader next probes from its own last entry whose index and
-    // term are no higher than the hint's. Each round trip skips a whole term in the leader's or the follower's log (thesis §3.5).
+    // The hint in a rejection is the follower's last entry that could match the leader's log. The next probe starts at the leader's last entry that has neither
+    // a higher index nor a higher term than the hint. With hints, each rejected probe skips all conflicting entries of a term, in either the leader's log or
+    // the follower's (thesis §3.5).
     private void BackUp(Progress follower, AppendEntriesResponse refusal)
         => ProbeNotAfter(follower, new EntryId(Math.Min(refusal.Hint.Index, refusal.PrevLogIndex - 1), refusal.Hint.Term));
 
@@ -352,8 +353,9 @@ internal sealed class Replicator
         follower.BecomeProbe(Math.Max(agreed?.Index ?? 0, follower.MatchIndex) + 1);
     }
 
-    // The empty request's PrevLog is the last entry sent. A successful response acknowledges all sent entries, and a rejection makes the leader resend the lost
-    // entries. If the entries are merely delayed on a slow link, the empty request costs only a hundred bytes, and no entry is sent twice.
+    // The PrevLog of an empty AppendEntries is the last entry sent to the follower. A successful response acknowledges all sent entries, and a rejection makes
+    // the leader resend the lost entries. An empty AppendEntries costs only a hundred bytes, and avoids resending entries that are merely delayed on a slow
+    // link.
     private void SendEmptyAppend(Progress follower)
     {
         _state.Output.Send(new AppendEntries(_state.Id, follower.Id, _state.Term, follower.Frontier, [], _state.CommitIndex));

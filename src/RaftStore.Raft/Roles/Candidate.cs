@@ -11,7 +11,7 @@ internal sealed class Candidate : Role
     private bool _ownVoteCounts;
 
     /// <summary>Creates a candidate. The election starts in <see cref="Enter"/>.</summary>
-    /// <param name="isTransfer">The previous leader asked for this election.</param>
+    /// <param name="isTransfer">True if the election is part of a leadership transfer.</param>
     public Candidate(CoreState state, bool isTransfer = false)
         : base(state)
     {

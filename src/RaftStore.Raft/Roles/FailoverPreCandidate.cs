@@ -8,15 +8,15 @@ namespace RaftStore.Raft.Roles;
 /// <param name="suspect">The leader that is believed to be dead.</param>
 internal sealed class FailoverPreCandidate(CoreState state, NodeId suspect) : PreCandidate(state)
 {
-    /// <summary>Voters get a grace period to respond, which is the heartbeat interval divided by this number. The grace period can be short, because all live
-    /// voters notice a dead leader within a few milliseconds of each other.</summary>
+    /// <summary>The heartbeat interval is divided by this number to get the grace period for pre-vote responses. The grace period can be short, because all
+    /// live voters notice a dead leader within a few milliseconds of each other.</summary>
     private const int GraceDivisor = 4;
 
     private readonly List<NodeId> _askedAgain = [];
     private readonly long _graceEndMs = state.NowMs + (state.Options.HeartbeatIntervalMs / GraceDivisor);
 
-    // With five voters, the two best candidates can both get a majority of pre-votes. To avoid two winners, wait until all other voters have responded or the
-    // grace period ends.
+    // With five voters, the two best candidates can both get a majority of pre-votes. To keep two candidates from both winning the pre-vote, wait until all
+    // other voters have responded or the grace period ends.
     protected override bool HasWon => base.HasWon
         && (State.NowMs >= _graceEndMs || State.Configuration.AllVoterIds.All(voter => voter == suspect || Campaign.Tally.HasResponded(voter)));
 
@@ -34,8 +34,8 @@ internal sealed class FailoverPreCandidate(CoreState state, NodeId suspect) : Pr
             return new Follower(State);
         }
 
-        // The rival candidate may have rejected this node's pre-vote request because the rival had not yet noticed that the leader failed. Resend the request
-        // to the rival, but only once, to avoid a loop.
+        // The rival candidate may have rejected this node's pre-vote request before noticing the leader's failure. Resend the request to the rival, but only
+        // once, to avoid a loop.
         if (!_askedAgain.Contains(rival) && State.Configuration.IsVoter(rival))
         {
             _askedAgain.Add(rival);

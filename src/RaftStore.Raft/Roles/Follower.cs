@@ -18,7 +18,8 @@ internal sealed class Follower(CoreState state) : Role(state)
     // The highest commit index that this leader has reported. The leader's commit index may exceed this node's last index.
     private long _leaderCommit;
 
-    // The PrevLogIndex of a request that still needs a success response; -1 for none. One response also acknowledges all earlier requests.
+    // The PrevLogIndex of a request that still needs a success response; -1 for none. A success response to one AppendEntries also acknowledges all earlier
+    // ones.
     private long _ackPrevLogIndex = -1;
     private long _ackMatchIndex;
 
@@ -30,7 +31,8 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override int ReadsWaiting => _reads.Count;
 
-    /// <summary>Resumes following the previous leader after a failover is abandoned. The normal election timeout still applies.</summary>
+    /// <summary>Resumes following the previous leader after a failover is abandoned. If the leader stays silent, this node campaigns after the normal election
+    /// timeout.</summary>
     public static Follower Resume(CoreState state, NodeId leader) => new(state) { _leader = leader, _leaderContactMs = state.LeaderSeenMs };
 
     public override void Leave() => _reads.FailAll();
@@ -41,8 +43,9 @@ internal sealed class Follower(CoreState state) : Role(state)
     {
         if (!_leader.IsNone && _leader != leader)
         {
-            // A term has one leader, so if two nodes claim to lead this term, one is an impostor. Follow the second node if it is a known member and the first
-            // node is not. Never switch leaders once the log has entries of this term, because the log consistency check cannot detect an impostor's entries.
+            // A term has one leader, so if two nodes claim to lead this term, one is an impostor. Switch to the sender only if the sender is a known member and
+            // the current leader is not. Never switch leaders once the log has entries of this term. The log consistency check cannot tell an impostor's
+            // entries from the real leader's.
             if (State.Knows(_leader) || !State.Knows(leader) || State.Log.Last.Term == State.Term)
             {
                 return false;
@@ -111,7 +114,7 @@ internal sealed class Follower(CoreState state) : Role(state)
         return campaigns ? new FailoverPreCandidate(State, peer) : new Follower(State);
     }
 
-    /// <summary>Called when a snapshot has replaced the log. The snapshot's entries are committed, so the leader has them too.</summary>
+    /// <summary>Called when a snapshot has replaced the log. The snapshot's entries are committed, so they match the leader's log.</summary>
     public void Installed(SnapshotMetadata snapshot, bool wasReset)
     {
         _matchIndex = Math.Max(_matchIndex, snapshot.LastIncluded.Index);
@@ -142,7 +145,8 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override void FinishReady()
     {
-        // Nothing new has to be written. Acknowledge now if the entries are durable; otherwise the response waits for the write in progress.
+        // This Ready has no new disk write for the acknowledgement to wait for. Acknowledge now if the entries are durable; otherwise the response waits for
+        // the write in progress.
         if (_ackPrevLogIndex >= 0 && State.Durability.DurableIndex >= _ackMatchIndex)
         {
             State.Output.Send(Acknowledgement());
@@ -162,8 +166,8 @@ internal sealed class Follower(CoreState state) : Role(state)
         RaftLog log = State.Log;
         EntryId prev = append.PrevLog;
 
-        // Entries before log.Base are no longer in memory. All entries before log.Base have been applied, so they are committed and match the leader's log. The
-        // consistency check is therefore skipped if PrevLog is before log.Base. (Step 2 in Figure 2 assumes that the log begins at index 1.)
+        // Entries before log.Base are no longer in memory. All entries before log.Base have been applied, so they are committed and match the leader's log.
+        // Skip the log consistency check if PrevLog is before log.Base. Step 2 in Figure 2 never skips the check, because the paper's log begins at index 1.
         if (prev.Index >= log.Base.Index && !log.HoldsBoundary(prev))
         {
             EntryId hint = log.LastBoundary(prev.Index - 1, prev.Term) ?? EntryId.Zero;
@@ -218,7 +222,7 @@ internal sealed class Follower(CoreState state) : Role(state)
         if (batch.FirstIndex <= log.Base.Index)
         {
             // Entries up to log.Base are committed and no longer in memory. The batch is a duplicate if its last entry is log.Base or an earlier entry. A batch
-            // that extends past log.Base is invalid, because log.Base always ends a batch.
+            // with entries on both sides of log.Base is invalid, because log.Base is always the last entry of a batch.
             return batch.LastIndex < log.Base.Index || batch.Last == log.Base;
         }
 
@@ -229,7 +233,7 @@ internal sealed class Follower(CoreState state) : Role(state)
             bool isSameRange = held.FirstIndex == batch.FirstIndex && held.LastIndex == batch.LastIndex;
             if (held.Term == batch.Term)
             {
-                // Same index and term, so it is the same batch (thesis §3.5, Log Matching).
+                // Two batches with the same index and term are identical (thesis §3.5, Log Matching).
                 return isSameRange;
             }
 
@@ -257,8 +261,8 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     private void OnHeartbeat(Heartbeat heartbeat)
     {
-        // A heartbeat has no log consistency check. A heartbeat's LeaderCommit covers only entries that this node acknowledged in this term. Entries
-        // acknowledged in this term are never truncated in this term, so they can be missing only if the disk has lost them.
+        // A heartbeat has no log consistency check. The leader caps a heartbeat's LeaderCommit at the last entry that this node acknowledged in this term.
+        // Entries acknowledged in this term are never truncated in this term, so they can be missing only if the disk has lost them.
         if (heartbeat.LeaderCommit > State.Durability.DurableIndex)
         {
             throw new LostEntriesException(heartbeat.From, State.Term, heartbeat.LeaderCommit, State.Durability.DurableIndex);
@@ -288,7 +292,7 @@ internal sealed class Follower(CoreState state) : Role(state)
         SnapshotMetadata snapshot = chunk.Snapshot;
         if (State.CommitIndex >= snapshot.LastIncluded.Index)
         {
-            // This node has already committed everything in the snapshot. There is nothing to install, and an older snapshot must not replace the state.
+            // This node has already committed everything in the snapshot. Do not install the snapshot, because it would replace the state with an older one.
             State.Output.Send(new InstallSnapshotResponse(State.Id, chunk.From, State.Term, snapshot.LastIncluded, snapshot.LengthBytes));
             return;
         }

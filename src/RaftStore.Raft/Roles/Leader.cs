@@ -74,13 +74,13 @@ internal sealed class Leader : Role
     /// <summary>True if, at the last tick, enough voters had log space for a proposal to commit.</summary>
     public bool HasCapacityOnMajority { get; private set; } = true;
 
-    /// <summary>True once the no-op of this leader's term is applied.</summary>
+    /// <summary>True once this leader has applied the no-op entry that it appended at the start of its term.</summary>
     public bool IsEstablished => State.Log.AppliedIndex >= _noOpIndex;
 
     // An entry of this term is committed, so the commit index now covers everything that earlier leaders acknowledged (thesis §6.4).
     private bool HasCommittedInTerm => State.CommitIndex >= _noOpIndex;
 
-    // Cluster time continues from the last batch in this leader's log. Cluster time does not advance while there is no leader.
+    // A new leader resumes the cluster's clock from the timestamp of the last batch in its log. Cluster time does not advance while there is no leader.
     private long ClusterTimeMs => Math.Max(State.Log.LastClusterTimeMs, _clusterTimeAtElectionMs + (State.NowMs - _electedMs));
 
     public override void Enter()
@@ -327,7 +327,7 @@ internal sealed class Leader : Role
         }
     }
 
-    // Report -1 until all committed entries are applied, because a busy leader may lag behind its followers in applying writes.
+    // Return -1 (unknown) until all committed entries are applied, because a busy leader may apply writes later than its followers do.
     private long FreshAsOfMs() => IsEstablished && State.Log.AppliedIndex >= State.CommitIndex ? _rounds.QuorumContactMs() : -1;
 
     private bool HasQuorumContact() => State.NowMs - _replicator.ReachedByMajority(State.NowMs, _contactMs) < State.Options.MinElectionTimeoutMs;
@@ -347,8 +347,8 @@ internal sealed class Leader : Role
     }
 
     // A removed leader steps down once its removal is committed (thesis §4.2.2). A learner that won an election steps down once the first entry of its term is
-    // committed. A leader that is not a voter does not count towards the commit quorum. The voter with the longest log takes over without waiting for a
-    // timeout.
+    // committed. A leader that is not a voter does not count towards the commit quorum. Before stepping down, the leader sends TimeoutNow to the best voter, so
+    // that the cluster need not wait for an election timeout.
     private Role StepDownIfNotVoter()
     {
         if (State.IsVoter || !HasCommittedInTerm || State.ConfigurationIndex > State.CommitIndex)

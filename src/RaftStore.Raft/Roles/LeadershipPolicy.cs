@@ -5,36 +5,37 @@ using RaftStore.Raft.State;
 namespace RaftStore.Raft.Roles;
 
 /// <summary>Decides whether another voter should lead, and which one (ADR 33). Leadership moves for three reasons, checked in this order: the leader is low on
-/// disk space or memory, its links are slow, or a healthy voter has a higher priority. The policy only starts ordinary transfers, so safety does not depend on
-/// it.</summary>
+/// disk space or memory, its links are slow, or a healthy voter has a higher priority. A bad decision cannot break Raft's safety, because the policy only
+/// starts ordinary leadership transfers.</summary>
 /// <remarks>Round trips are compared in the current leader's favour: the policy uses a lower bound for the leader, and an upper bound for every other
 /// voter.</remarks>
 internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
 {
-    /// <summary>Differences up to this size are ignored, because round trips are measured with a resolution of one tick.</summary>
+    /// <summary>Round trips that differ by at most this many milliseconds count as equal, because they are measured with a resolution of one tick.</summary>
     private const int ToleranceMs = 10;
 
     private readonly RoundTripMonitor _roundTrips = state.RoundTrips;
     private long _round = state.RoundTrips.Round;
     private long _shortOfCapacitySinceMs = long.MaxValue;
 
-    // How long this leader has been continuously slow, or continuously not slow. Time is counted in probe rounds, so a process pause adds only one probe
-    // interval.
+    // How long this leader's links have been slow without a break, and how long they have been fast enough. Time is counted in probe rounds, so a process pause
+    // adds only one probe interval.
     private long _slowMs;
     private long _notSlowMs;
 
-    // The lowest round trip among the healthy voters, in the last round.
+    // The round trip of the fastest healthy voter, as of the last probe round.
     private long _fastestMs = -1;
 
     // The commit index as it was between one and two election timeouts ago. A follower that has reached this index counts as caught up.
     private long _caughtUpIndex = state.Log.Last.Index;
     private (long Index, long FromMs) _nextCaughtUp;
 
-    // The last transfer that the policy started, which is either still running or has failed. After a successful transfer, this node is no longer the leader.
+    // The last leadership transfer that the policy started. A recorded transfer is either still running or has failed. After a successful transfer, this node
+    // is no longer the leader.
     private (StepDownReason Reason, long PauseMs, long AtMs)? _attempt;
 
-    // True if this node's round trip is far above its baseline (its lowest round trip so far). A slow leader transfers to a lower-priority voter only if
-    // IsDegraded is true.
+    // True if this node's round trip to a quorum is far above the lowest value that the node has measured. A slow leader transfers to a lower-priority voter
+    // only if IsDegraded is true.
     private bool IsDegraded => IsFarAbove(_roundTrips.AtLeastMs, _roundTrips.BaselineMs);
 
     /// <summary>Called on every tick on which no transfer is running.</summary>
@@ -49,8 +50,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
             Observe();
         }
 
-        // Members hold the same data, so they tend to run out of capacity together. Wait two heartbeat intervals for the followers to report their capacity. If
-        // no voter has capacity, this node stays leader, so that reads and deletes still work.
+        // All members hold the same data, so they tend to run out of disk space or memory at the same time. Wait two heartbeat intervals for the followers to
+        // report their capacity. If no voter has capacity, this node stays leader, so that reads and deletes still work.
         if (state.NowMs - _shortOfCapacitySinceMs >= 2L * state.Options.HeartbeatIntervalMs && Best(StepDownReason.NoCapacity) is { } roomy)
         {
             return Attempt(StepDownReason.NoCapacity, roomy);
@@ -85,8 +86,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
     /// <summary>True if a transfer would be quick: the follower is in the Replicate state, and responded within the minimum election timeout.</summary>
     public bool IsReadyForTransfer(Progress follower) => follower.State == ProgressState.Replicate && replicator.IsResponsive(follower);
 
-    // IsFarAbove and IsCloseTo use different thresholds, to prevent flapping. A leader is replaced if its round trip is far above referenceMs. A former leader
-    // regains leadership only when its round trip is close to referenceMs.
+    // IsFarAbove and IsCloseTo use different thresholds, to prevent flapping. A leader is replaced if its round trip is far above another voter's. A former
+    // leader regains leadership only when its round trip is close to its own baseline or to the fastest voter's round trip.
     private static bool IsFarAbove(long roundTripMs, long referenceMs) => roundTripMs > 2 * (referenceMs + ToleranceMs);
 
     private static bool IsCloseTo(long roundTripMs, long referenceMs) => roundTripMs <= referenceMs + (referenceMs / 2) + ToleranceMs;
@@ -114,8 +115,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         _slowMs = isSlow ? _slowMs + RoundTripMonitor.IntervalMs : 0;
         _notSlowMs = isSlow ? 0 : _notSlowMs + RoundTripMonitor.IntervalMs;
 
-        // Wait for one measurement window, so that round-trip samples from before the election expire. Wait one more second to give the policy time to detect a
-        // slow leader.
+        // Before resetting the backoff, wait until the round-trip samples from before the election have expired. Add one second to the measurement window, so
+        // that the policy has time to detect a slow leader.
         if (_notSlowMs >= RoundTripMonitor.WindowMs + 1000)
         {
             state.Backoff.LedWell();
@@ -150,8 +151,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         => follower is { MayLead: true, Capacity.IsEnough: true } && Math.Min(follower.MatchIndex, follower.AppliedIndex) >= _caughtUpIndex
             && _roundTrips.ReportOf(follower.Id) is { IsHealthy: true } report ? report : null;
 
-    // True if the voter has a good round trip and reaches at least as many voters as this node does. A good round trip is close to the voter's own lowest round
-    // trip, or close to the round trip of the fastest voter.
+    // True if the voter has a good round trip and reaches at least as many voters as this node does. A voter's round trip counts as good if it is close to the
+    // voter's own baseline, or close to the round trip of the fastest voter.
     private bool HasGoodLinks(VoterHealthReport report)
         => IsCloseTo(report.RoundTripMs, Math.Max(report.BaselineMs, _fastestMs)) && report.ReachedVoters >= _roundTrips.ReachedVoters;
 
@@ -173,7 +174,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
             pauseMs = Math.Max(pauseMs, Math.Min(2 * failed.PauseMs, LeadershipBackoff.MaxDelayMs));
         }
 
-        // Reset the successor's healthy time, so that another voter is preferred if this transfer fails.
+        // Reset the successor's HealthyMs, so that the policy prefers another voter if this transfer fails.
         successor.HealthyMs = 0;
         _attempt = (reason, pauseMs, state.NowMs);
         return (reason, successor);

@@ -91,7 +91,8 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         state.StepDownReason = reason;
         state.LastTransfer = new TransferAttempt(reason, target, state.RoundTrips.AtLeastMs, state.RoundTrips.ReportOf(target)?.RoundTripMs ?? -1);
 
-        // A transfer takes two round trips. The first replicates the rest of the log, and the second carries TimeoutNow and the target's vote request.
+        // A transfer takes two round trips. The first round trip replicates the rest of the log, and the second carries TimeoutNow and the target's vote
+        // request.
         _deadlineMs = state.NowMs + state.Options.MinElectionTimeoutMs + (2 * Math.Max(0, state.RoundTrips.AtLeastMs));
         _isTimeoutNowSent = false;
     }

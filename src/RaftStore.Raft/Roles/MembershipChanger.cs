@@ -11,7 +11,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 {
     private long _tickMs = state.NowMs;
 
-    // A read replica that has been silent for too long, as of the last tick.
+    // A read replica that the last tick found to be silent for too long; null if there is none.
     private Progress? _expired;
 
     private Configuration Current => state.Configuration;
@@ -23,7 +23,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 
     /// <summary>Computes the configuration that results from a requested change.</summary>
     /// <param name="hasCommittedInTerm">Whether an entry of the leader's term is committed.</param>
-    /// <returns>The status, the configuration to append if the change is accepted, and the affected member.</returns>
+    /// <returns>The status, the new configuration (null if there is nothing to append), and the affected member.</returns>
     public (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(MembershipChange change, bool hasCommittedInTerm)
     {
         if (!hasCommittedInTerm)
@@ -173,7 +173,8 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.NoVoterLeft, null, remove.Id);
         }
 
-        // The removal needs Force if only one voter would remain (its failure would stop the cluster), or if too few remaining voters respond.
+        // A removal requires the Force flag if too few of the remaining voters respond. Force is also required if only one voter would remain, because that
+        // voter's failure would stop the cluster.
         bool isRisky = voters.Length == 1 || !CanCommit(voters);
         return isRisky && !remove.Force ? (MembershipStatus.WouldLoseQuorum, null, remove.Id) : (MembershipStatus.Appended, Current.Enter(voters), remove.Id);
     }
@@ -226,7 +227,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
     private static bool IsTaken(Member member, string name, string peerAddress) => member.Name == name
         || (peerAddress.Length > 0 && member.PeerAddress == peerAddress);
 
-    // True if a majority of these voters respond. Without a responsive majority, a membership change might commit and then leave the cluster stuck.
+    // True if a majority of the given voters are responsive. Without a responsive majority, a membership change might commit and then leave the cluster stuck.
     private bool CanCommit(NodeId[] voters) => voters.Count(IsResponsive) >= Majority.Of(voters.Length);
 
     private bool IsResponsive(NodeId voter) => voter == state.Id || (replicator.Find(voter) is { } follower && replicator.IsResponsive(follower));

@@ -43,8 +43,8 @@ internal abstract class PreCandidate : Role
         switch (message)
         {
             case PreVoteResponse { VoteGranted: true } response:
-                // A rejected PreVote is retried, because the voter may not have noticed yet that the leader has failed. Only grants are recorded, so voters
-                // that rejected the PreVote are asked again after the heartbeat interval.
+                // A rejected PreVote is retried, because the voter may not have noticed yet that the leader has failed. The tally does not record rejections,
+                // so a voter that rejected the PreVote is asked again after one heartbeat interval.
                 Campaign.Tally.OnResponse(response.From, granted: true);
                 return HasWon ? new Candidate(State) : this;
             case ReadIndexRequest request:

@@ -84,7 +84,7 @@ internal abstract class Role(CoreState state)
 
     public virtual TransferStatus TransferLeadership(NodeId target) => TransferStatus.NotLeader;
 
-    /// <summary>True if responses are still expected from the given node, even though it is no longer a member.</summary>
+    /// <summary>True if this node still replicates to the given node and expects its responses, as a leader does for a member that was just removed.</summary>
     public virtual bool ExpectsResponsesFrom(NodeId node) => false;
 
     /// <summary>Called when the transfer of a snapshot to a peer has ended, successfully or not.</summary>

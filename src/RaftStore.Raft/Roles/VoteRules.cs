@@ -3,7 +3,7 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Decides how a node votes. The rules are the same in every role; only the check for contact with a leader differs.</summary>
+/// <summary>Decides how a node votes. All roles use the same voting rules, but each role decides for itself whether it is in contact with a leader.</summary>
 internal static class VoteRules
 {
     /// <summary>Responds to a pre-vote (thesis §9.6). A pre-vote changes no state, not even the time of the last contact with a

@@ -103,8 +103,8 @@ internal sealed class CoreState
     /// <summary>The monotonic time of the last tick, in milliseconds.</summary>
     public long NowMs { get; set; }
 
-    /// <summary>The time of the last message from the leader, in monotonic milliseconds. On a leader, the value is the time of the last contact with a quorum.
-    /// The initial value is the node's start time.</summary>
+    /// <summary>The time of the last message from the leader, in monotonic milliseconds. A leader stores the time of its last contact with a quorum here. Until
+    /// the node has heard from a leader, the value is the node's start time.</summary>
     public long LeaderSeenMs { get; set; }
 
     /// <summary>True if there has been no leader for twice the longest election timeout: an ordinary election would have succeeded by now.</summary>
@@ -113,13 +113,14 @@ internal sealed class CoreState
     /// <summary>True if this node is allowed to campaign and to lead.</summary>
     public bool MayLead { get; set; } = true;
 
-    /// <summary>Why this node last stopped leading. A leader may set the reason before it steps down, for example when it starts a transfer.</summary>
+    /// <summary>Why this node last stopped leading. A leader may set this property while it still leads, for example when it starts a leadership
+    /// transfer.</summary>
     public StepDownReason StepDownReason { get; set; }
 
     /// <summary>Whether this node has log space and memory left.</summary>
     public Capacity Capacity { get; set; } = Capacity.Enough;
 
-    /// <summary>While true, <see cref="NextToApply"/> returns nothing.</summary>
+    /// <summary>True to pause applying entries: <see cref="NextToApply"/> then returns null.</summary>
     public bool IsApplyPaused { get; set; }
 
     /// <summary>The number of invalid messages that were dropped.</summary>
@@ -170,8 +171,8 @@ internal sealed class CoreState
         Output.Truncate(index);
     }
 
-    /// <summary>Marks entries up to <paramref name="index"/> committed. The commit index never decreases. The index is rounded down to the end of a batch
-    /// in this log.</summary>
+    /// <summary>Marks entries up to <paramref name="index"/> committed. The commit index never decreases. If the given index is inside a batch, the commit
+    /// index advances only to the end of the previous batch.</summary>
     /// <remarks>Only the leader of the current term may compute a commit index by counting replicas (thesis §3.6.2).</remarks>
     public void CommitTo(long index)
     {
@@ -184,15 +185,16 @@ internal sealed class CoreState
     /// <summary>True if <paramref name="id"/> is a member of any known configuration, active or not, and <see cref="IsRemoved"/> is false.</summary>
     public bool Knows(NodeId id) => _configurations.Knows(id) && !IsRemoved(id);
 
-    /// <summary>True if the member's removal is committed. A majority has the removal entry, so the member can no longer win an election.</summary>
+    /// <summary>True if the member's removal is committed. Once a majority has the entry that removes a member, that member can no longer win an
+    /// election.</summary>
     public bool IsRemoved(NodeId id) => ConfigurationAt(CommitIndex).WasRemoved(id);
 
-    /// <summary>The configuration as of the given log index. The index must not be below the applied index.</summary>
+    /// <summary>The configuration as of the given log index. The given index must be at least this node's applied index.</summary>
     public Configuration ConfigurationAt(long index) => _configurations.At(index);
 
     /// <summary>The batch after the given entry, if it may be applied. Otherwise null.</summary>
-    /// <remarks>A committed entry can be applied before it is durable here. A majority has the entry on disk, so it survives even if this node crashes. This
-    /// node still acknowledges only entries that are on its own disk.</remarks>
+    /// <remarks>A committed entry can be applied before it is durable here. A committed entry is on a majority of disks, so it survives even if this node
+    /// crashes. This node still acknowledges only entries that are on its own disk.</remarks>
     public EntryBatch? NextToApply(long afterIndex) => afterIndex < CommitIndex && !IsApplyPaused ? Log[Log.PositionOf(afterIndex + 1)] : null;
 
     /// <summary>Records that the disk has finished the given request and all earlier requests.</summary>
@@ -227,8 +229,9 @@ internal sealed class CoreState
         }
     }
 
-    /// <summary>Replaces everything up to a snapshot's last entry with the snapshot.</summary>
-    /// <returns>True if the whole log was discarded, because it lacked the snapshot's last entry. False if the entries after the snapshot were kept.</returns>
+    /// <summary>Installs a snapshot, and discards the log entries that the snapshot covers.</summary>
+    /// <returns>True if the log did not contain the snapshot's last entry and was discarded entirely. False if the entries after the snapshot were
+    /// kept.</returns>
     public bool Install(SnapshotMetadata snapshot)
     {
         EntryId last = snapshot.LastIncluded;

@@ -6,8 +6,8 @@ namespace RaftStore.Raft.State;
 /// <param name="send">Sends a message.</param>
 public sealed class HeldMessages(Action<Message> send)
 {
-    /// <summary>Maximum number of held messages. The limit is reached only if the disk hangs. At the limit, a new message replaces the newest held message.
-    /// Nearly all held messages are acknowledgements, and a later acknowledgement covers the earlier ones.</summary>
+    /// <summary>Maximum number of held messages. This many messages accumulate only if the disk hangs. At the limit, a new message replaces the newest held
+    /// message. Replacing a held message loses little: nearly all are acknowledgements, and each acknowledgement implies the earlier ones.</summary>
     public const int MaxCount = 256;
 
     private readonly List<HeldMessage> _held = [];

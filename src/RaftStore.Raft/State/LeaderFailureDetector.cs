@@ -6,16 +6,16 @@ namespace RaftStore.Raft.State;
 /// safety.</summary>
 internal sealed class LeaderFailureDetector(CoreState state)
 {
-    /// <summary>If a voter disconnected at most this many heartbeat intervals before the leader's last message, the disconnect counts as part of the same
-    /// failure.</summary>
+    /// <summary>How far back to look for other voters' disconnects when the leader seems to be down, in heartbeat intervals before the leader's last
+    /// message.</summary>
     private const int CoincidenceHeartbeats = 2;
 
-    // The list has at most one disconnect per voter.
+    // When each voter last disconnected from this node.
     private readonly List<(NodeId Voter, long AtMs)> _disconnects = [];
     private (NodeId Leader, long Term) _suspected;
 
-    /// <summary>This term's leader if it is suspected to be down, or none. The suspicion expires one minimum election timeout after the leader's last
-    /// message.</summary>
+    /// <summary>This term's leader if it is suspected to be down, or none. A leader is no longer a suspect once the minimum election timeout has passed since
+    /// its last message.</summary>
     public NodeId Suspect
         => _suspected.Term == state.Term && state.NowMs - state.LeaderSeenMs < state.Options.MinElectionTimeoutMs ? _suspected.Leader : NodeId.None;
 
@@ -29,11 +29,11 @@ internal sealed class LeaderFailureDetector(CoreState state)
         }
     }
 
-    /// <summary>Makes the leader of this term the <see cref="Suspect"/>.</summary>
+    /// <summary>Records that this term's leader appears to be down; see <see cref="Suspect"/>.</summary>
     public void Accuse(NodeId leader) => _suspected = (leader, state.Term);
 
-    /// <summary>True if the voters that are still connected form a quorum without the leader. If too many voters have disconnected, the fault is probably in a
-    /// proxy or in the network, and the leader may be healthy.</summary>
+    /// <summary>True if the voters that are still connected form a quorum without the leader. If many voters disconnect at the same time as the leader, the
+    /// fault is probably in a proxy or in the network, and the leader may be healthy.</summary>
     public bool IsConclusive(NodeId leader)
     {
         long sinceMs = state.LeaderSeenMs - ((long)CoincidenceHeartbeats * state.Options.HeartbeatIntervalMs);

@@ -13,13 +13,14 @@ public sealed class RaftInitialState
     /// <summary>Term and vote.</summary>
     public HardState HardState { get; init; }
 
-    /// <summary>The entry just before <see cref="Batches"/>. The base entry is already applied, and is not older than the snapshot's last entry.</summary>
+    /// <summary>The log entry that precedes the first entry in <see cref="Batches"/>. The base entry must already be applied, and must be at or after the
+    /// snapshot's last entry.</summary>
     public EntryId Base { get; init; }
 
     /// <summary>Cluster time at <see cref="Base"/>, in milliseconds.</summary>
     public long BaseClusterTimeMs { get; init; }
 
-    /// <summary>The durable entries after <see cref="Base"/>, contiguous.</summary>
+    /// <summary>The durable log entries that follow <see cref="Base"/>, without gaps.</summary>
     public IReadOnlyList<EntryBatch> Batches { get; init; } = [];
 
     /// <summary>The last entry that the state machine has already applied: <see cref="Base"/>, or the end of a committed batch.</summary>
@@ -29,7 +30,7 @@ public sealed class RaftInitialState
         init;
     }
 
-    /// <summary>An index that is known to be committed. A value past the end of the log is capped at the last index.</summary>
+    /// <summary>An index that is known to be committed. If the commit index is past the end of the log, the node uses the log's last index instead.</summary>
     public long CommitIndex { get; init; }
 
     /// <summary>The monotonic time at the start, in milliseconds, on the same clock as <see cref="Core.RaftNode.Tick"/>.</summary>

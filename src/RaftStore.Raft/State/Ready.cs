@@ -3,8 +3,8 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>One piece of work for the log writer. Requests are executed in order. The parts of a request are executed in the order listed here. A term is made
-/// durable before any entry of that term.</summary>
+/// <summary>One piece of work for the log writer. The log writer executes persist requests in order. Within a persist request, the log writer handles the
+/// properties in the order in which they are declared. A term is made durable before any entry of that term.</summary>
 public sealed class PersistRequest
 {
     /// <summary>Passed to <see cref="Core.RaftNode.Persisted"/> once the whole request is durable.</summary>
@@ -13,7 +13,8 @@ public sealed class PersistRequest
     /// <summary>The term and vote to make durable, or null if they have not changed.</summary>
     public HardState? HardState { get; init; }
 
-    /// <summary>If set, discard the whole log and restart it after this entry. Set when the log lacks the last entry of an installed snapshot.</summary>
+    /// <summary>If set, discard the whole log and restart it after this entry. The log must be reset when it lacks the last entry of an installed
+    /// snapshot.</summary>
     public EntryId? ResetTo { get; init; }
 
     /// <summary>Entries from this index onwards conflict with the leader's. Remove the conflicting entries before appending <see cref="Batches"/>.</summary>
@@ -37,7 +38,7 @@ public readonly record struct FailedRead(ReadId Id);
 public readonly record struct HeldMessage(PersistToken After, Message Message);
 
 /// <summary>One batch of work, with its parts in the order they must be done. The node reuses this object, so it is valid only until the next
-/// <see cref="Core.RaftNode.TakeReady"/>. Never null, but empty if there is nothing to do.</summary>
+/// <see cref="Core.RaftNode.TakeReady"/>. If there is no work, the node returns an empty object rather than null.</summary>
 public sealed class Ready
 {
     /// <summary>The request for the log writer; null if there is nothing to write. The caller should start the disk write and continue without waiting for
@@ -47,8 +48,8 @@ public sealed class Ready
     /// <summary>Messages to send now, before anything in <see cref="Persist"/> is durable.</summary>
     public List<Message> Messages { get; } = [];
 
-    /// <summary>Send each message only once its persist request is durable. A message waits either for <see cref="Persist"/>, or for an earlier request whose
-    /// term and vote are not on disk yet. <see cref="HeldMessages"/> holds the messages while they wait.</summary>
+    /// <summary>Send each message only once its persist request is durable. A held message waits either for the write in <see cref="Persist"/>, or for an
+    /// earlier write of the term and vote that has not completed yet. <see cref="HeldMessages"/> holds the messages while they wait.</summary>
     public List<HeldMessage> MessagesAfterPersist { get; } = [];
 
     /// <summary>Reads that may be served once their index is applied.</summary>

@@ -3,8 +3,8 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>Builds the next <see cref="Ready"/>. Only this class decides which list a message goes to. No message is sent before its sender's
-/// term and vote are durable (Figure 2: "updated on stable storage before responding to RPCs").</summary>
+/// <summary>Builds the next <see cref="Ready"/>. Only this class decides whether a message is sent at once or held until a disk write completes. No message is
+/// sent before its sender's term and vote are durable (Figure 2: "updated on stable storage before responding to RPCs").</summary>
 internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
 {
     private List<EntryBatch> _batches = [];
@@ -27,8 +27,8 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     /// <summary>True if the newest term and vote are durable.</summary>
     public bool IsHardStateDurable => _hardState is null && durability.IsHardStateDurable;
 
-    /// <summary>Sends a message as soon as its sender's term and vote are durable, which is nearly always at once. The message does not wait for entries to
-    /// become durable.</summary>
+    /// <summary>Sends a message as soon as its sender's term and vote are durable, which is nearly always at once. Pending writes of log entries do not delay
+    /// the message.</summary>
     public void Send(Message message)
     {
         if (IsHardStateDurable)
@@ -55,7 +55,8 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     /// <summary>Records that a batch was appended to the log.</summary>
     public void Persist(EntryBatch batch) => _batches.Add(batch);
 
-    /// <summary>Records that the entries from <paramref name="index"/> onwards were removed from the log. The index must be the start of a batch.</summary>
+    /// <summary>Records that the entries from <paramref name="index"/> onwards were removed from the log. A truncation must begin at the first entry of a
+    /// batch.</summary>
     public void Truncate(long index)
     {
         int keep = _batches.Count;

@@ -9,14 +9,15 @@ namespace RaftStore.Raft.State;
 /// alone cannot tell whether its own links are slow or all links are.</summary>
 /// <remarks>The reported round trip is the minimum over a window, because load delays only some probes, while a slow link delays all of them. The clock
 /// advances only at ticks, so each round trip is known only within bounds. The lower bound is measured at the last tick before the response, and the upper
-/// bound at the first tick after the response. The lower bound excludes any time that the response waited because this node was busy.</remarks>
+/// bound at the first tick after the response. If this node is too busy to handle a probe response at once, that delay does not affect the lower
+/// bound.</remarks>
 internal sealed class RoundTripMonitor(CoreState state)
 {
     /// <summary>The time between two rounds of probes. The measurement window spans twelve rounds of probes.</summary>
     public const int IntervalMs = 250;
 
-    /// <summary>How long a sample is kept. The window is longer than a reconnect or a garbage collection, but short enough to replace a slow leader within ten
-    /// seconds.</summary>
+    /// <summary>How long a sample is kept. The measurement window outlasts a reconnect or a garbage collection, but is short enough that a slow leader is
+    /// replaced within ten seconds.</summary>
     public const int WindowMs = 3000;
 
     /// <summary>A voter counts as unreachable after four rounds without a response.</summary>
@@ -43,7 +44,8 @@ internal sealed class RoundTripMonitor(CoreState state)
     /// <summary>An upper bound on the round trip to a quorum, in milliseconds; -1 if unknown.</summary>
     public long AtMostMs { get; private set; } = -1;
 
-    /// <summary>The lowest <see cref="AtMostMs"/> since the voters or their placement last changed; -1 if there is none.</summary>
+    /// <summary>This node's best round trip: the lowest <see cref="AtMostMs"/> since the voters, their zones or their priorities last changed; -1 if
+    /// unknown.</summary>
     public long BaselineMs { get; private set; } = -1;
 
     /// <summary>The number of other voters that respond to this node.</summary>
@@ -64,7 +66,8 @@ internal sealed class RoundTripMonitor(CoreState state)
         TakeSample();
         _previousTickMs = state.NowMs;
 
-        // The target of a leadership transfer must sync its disk twice within one election timeout, so each sync may take at most half the timeout.
+        // To take over leadership, a node must sync its disk twice within one election timeout. A disk counts as slow if one sync takes more than half the
+        // election timeout.
         bool isDiskSlow = state.Durability.StalledSinceMs is >= 0 and long sinceMs && state.NowMs - sinceMs > state.Options.MinElectionTimeoutMs / 2;
         if (isDiskSlow || AtMostMs < 0)
         {
@@ -201,8 +204,8 @@ internal sealed class RoundTripMonitor(CoreState state)
 
         public VoterHealthReport Report { get; set; }
 
-        /// <summary>The lowest round trip that the peer has reported. This node keeps a copy of the peer's baseline, because the peer loses it when it
-        /// restarts.</summary>
+        /// <summary>The peer's baseline, which is the lowest round trip that it has reported. A peer forgets its baseline when it restarts, so this node keeps
+        /// a copy.</summary>
         public long BaselineMs { get; set; } = -1;
     }
 }

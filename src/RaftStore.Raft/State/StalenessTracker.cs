@@ -1,32 +1,33 @@
 namespace RaftStore.Raft.State;
 
 /// <summary>Computes an upper bound on the staleness of this node's applied state. Each heartbeat echoes a timestamp from this node's own clock. The heartbeat
-/// also says how long ago a quorum last confirmed the leader. Subtracting the age of the confirmation from the echoed timestamp gives a time on this node's
-/// clock, called the staleness bound. Once this node has applied the heartbeat's commit index, it has every write that was acknowledged before the staleness
-/// bound. Clocks of two machines are never compared.</summary>
+/// also says how long ago a quorum last confirmed the leader. The staleness bound is a time on this node's clock: the echoed timestamp minus the time since a
+/// quorum confirmed the leader. Every write that was acknowledged before a heartbeat's staleness bound is covered by that heartbeat's commit index. Clocks of
+/// two machines are never compared.</summary>
 internal sealed class StalenessTracker(long startMs)
 {
     // The staleness bound from a heartbeat is pending until this node has applied the heartbeat's commit index. Two pending staleness bounds are kept: the
-    // oldest and the newest. If each heartbeat replaced the only pending bound, no bound would ever take effect on a slow node.
+    // oldest and the newest. If only the newest staleness bound were kept, a slow node would always replace the bound before applying its commit index.
     private StalenessBound? _next;
     private StalenessBound? _newest;
 
     /// <summary>Every write acknowledged before this monotonic time has been applied here; -1 if unknown.</summary>
     public long AsOfMs { get; private set; } = -1;
 
-    /// <summary>Records the staleness bound from a heartbeat. The staleness bound takes effect once <paramref name="commitIndex"/> is applied.</summary>
+    /// <summary>Records the staleness bound from a heartbeat. <see cref="AsOfMs"/> advances once this node has applied the entries up to
+    /// <paramref name="commitIndex"/>.</summary>
     public void Offer(long asOfMs, long commitIndex, long appliedIndex)
     {
         if (asOfMs < startMs)
         {
-            // The timestamp predates this node's restart, so it may come from a different clock.
+            // Ignore a timestamp from before this node started, because the previous process may have used a different clock.
             return;
         }
 
         var bound = new StalenessBound(asOfMs, commitIndex);
         if (_next is not { } next || commitIndex <= next.CommitIndex)
         {
-            // Discard the pending staleness bounds, because none of them would take effect before the new bound does.
+            // The new staleness bound replaces all pending bounds, because its commit index is no higher than theirs.
             (_next, _newest) = (bound, null);
         }
         else

@@ -40,7 +40,8 @@ internal sealed class ClientConnections
         (LimitedBy, string source) = limit < wanted ? ("open-files", "the limit on open files, ulimit -n")
             : wanted < settings.MaxConnections ? ("max-memory", "--max-memory") : ("connection-limit", "--connection-limit");
 
-        // Kestrel's own limit counts each address of --listen separately, but all addresses share the memory and the open files.
+        // Kestrel's connection limit applies to each --listen address separately. Use one limit for all addresses instead, because they share the process's
+        // memory and file descriptors.
         Limiter = new ConnectionLimiter(limit, source, _log);
         _metricsLimiter = new ConnectionLimiter(MaxMetricsConnections, "on --metrics-listen", _log);
     }

@@ -5,11 +5,12 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Reads the requests of one connection. Kestrel reads inline, either on the shared socket thread or, after a response, on the event loop. If a client
-/// sends without pause, reading eventually moves to the thread pool, so that the client cannot block a shared thread.</summary>
+/// <summary>Reads the requests of one connection. Kestrel normally reads on a shared socket thread. After a response, Kestrel may read the next request on the
+/// node's event loop. If a client sends without pause, reading eventually moves to the thread pool, so that the client cannot block a shared thread.</summary>
 internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? meter, ActiveClientCounter clients) : PipeReader
 {
-    /// <summary>How many reads may run inline before reading moves to the thread pool. An ordinary request takes one or two reads.</summary>
+    /// <summary>How many reads may run inline before reading moves to the thread pool. An ordinary request needs only one or two reads from the
+    /// connection.</summary>
     public const int ReadsAtOnce = 64;
 
     private int _reads;

@@ -86,7 +86,7 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
-            // The connection has just ended.
+            // The connection has just closed, so it needs no timeout.
         }
     }
 

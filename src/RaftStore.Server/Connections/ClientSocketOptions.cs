@@ -9,16 +9,16 @@ namespace RaftStore.Server.Connections;
 /// the connection. If only the average rate were enforced, a client could read two megabytes quickly and then stall for half an hour.</summary>
 internal static class ClientSocketOptions
 {
-    /// <summary>How long a client may stop reading while data is pending. The server notices reading only when the client's TCP receive window reopens. In a
-    /// test with a client that read 10 kB/s over loopback, the receive window reopened every 13.2 s. Over a real network, the receive window reopens more
-    /// often, because packets are smaller.</summary>
+    /// <summary>How long a client may stop reading while data is pending. The server can tell that a client is reading only when the client's TCP receive
+    /// window reopens. In a test with a client that read 10 kB/s over loopback, the receive window reopened every 13.2 s. Over a real network, the receive
+    /// window reopens more often, because packets are smaller.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(20);
 
     /// <summary>The stall timeout while there are many slow connections. A client that reads a steady 30 kB/s stays within this timeout.</summary>
     public static readonly TimeSpan ShortStallTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>How much unsent data the kernel may buffer. The kernel's default is 4 MiB per connection. The send buffer is kept small, so that a slow client
-    /// is not mistaken for a stalled client. With a 128 KiB buffer, the server noticed only every 22.8 s that a slow client was still reading.</summary>
+    /// is not mistaken for a stalled client. With a 128 KiB send buffer, a slow client appeared to be stalled for 22.8 s at a time.</summary>
     private const int MaxUnsentBytes = 32 << 10;
 
     // Linux constants, from netinet/tcp.h. Accepted connections inherit these options from the listening socket.

@@ -5,10 +5,10 @@ using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Limits the number of connections, and shares them fairly. At the limit, a new connection evicts a connection from the address that has the most. A
-/// client that leaks connections therefore cannot lock out health probes or other clients. Thread-safe.</summary>
+/// <summary>Limits the number of connections, and shares them fairly. When the limit is reached, a new connection evicts a connection from the address with the
+/// most connections. Eviction ensures that a client that leaks connections cannot lock out health probes or other clients. Thread-safe.</summary>
 /// <param name="limit">The maximum number of connections.</param>
-/// <param name="source">A description of the limit's origin, for log messages.</param>
+/// <param name="source">Names the setting or resource that determines the limit, for log messages.</param>
 internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
 {
     /// <summary>How long a connection must be idle before a new connection from the same address may evict it, in milliseconds.</summary>
@@ -97,7 +97,8 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
 
     private sealed class ConnectionSlot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection) : IDisposable
     {
-        // The reference is weak, because ConnectionPermits relies on abandoned connections being garbage-collected.
+        // Hold the connection through a weak reference. If Kestrel abandons a connection, its ConnectionPermits are released only when the connection is
+        // garbage-collected.
         private readonly WeakReference<ConnectionContext> _connection = new(connection);
         private int _requests;
 

@@ -1,7 +1,8 @@
 namespace RaftStore.Server.Connections;
 
 /// <summary>Decodes <c>Content-Length</c> for Kestrel, and replaces non-digits with a letter so that Kestrel rejects the value. By default, Kestrel accepts a
-/// length with a leading sign. RFC 9110 §8.6 forbids a signed length, and other servers may parse one differently than Kestrel does.</summary>
+/// length with a leading sign. RFC 9110 §8.6 forbids a plus or minus sign in the length, and other servers may parse such a length differently than Kestrel
+/// does.</summary>
 internal sealed class ContentLengthHeaderEncoding : ASCIIEncoding
 {
     /// <inheritdoc/>

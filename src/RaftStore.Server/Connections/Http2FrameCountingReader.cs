@@ -82,8 +82,9 @@ internal sealed class Http2FrameCountingReader(
     /// <inheritdoc/>
     public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
 
-    /// <summary>Pauses reading, then closes the connection if it still exceeds the frame rate limit. The pause gives the server time to admit a gRPC call. Once
-    /// the server has admitted a gRPC call on the connection, stream resets no longer count against the frame rate limit.</summary>
+    /// <summary>Pauses reading, then closes the connection if it still exceeds the frame rate limit. While reading is paused, the server has time to admit a
+    /// gRPC call that has already arrived. Once the server has admitted a gRPC call on the connection, stream resets no longer count against the frame rate
+    /// limit.</summary>
     private async Task CloseIfFloodAsync(CancellationToken cancellationToken)
     {
         for (int waitedMs = 0; budget.IsFlood && waitedMs < PauseMs; waitedMs += PollIntervalMs)

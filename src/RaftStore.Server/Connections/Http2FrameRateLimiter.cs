@@ -32,8 +32,8 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
     /// <summary>The control frames that a client may always send per stream: a priority, a window update and a reset.</summary>
     private const int RepliesPerStream = 3;
 
-    /// <summary>The client may send one control frame for every this many bytes that the server sends. The client can therefore respond to even the smallest
-    /// DATA frame (10 bytes) with two window updates.</summary>
+    /// <summary>The client may send one control frame for every this many bytes that the server sends. At this ratio, the client may send two window updates
+    /// even for the smallest DATA frame (10 bytes).</summary>
     private const int SentBytesPerReply = 5;
 
     private readonly byte[] _header = new byte[HeaderBytes];
@@ -61,13 +61,13 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
         WindowUpdate = 8,
     }
 
-    /// <summary>True if the frames in the current second exceed the rate limit. The property can become false again after <see cref="NoteGrpcCall"/>, because
-    /// resets and unserved streams are not counted for gRPC clients.</summary>
+    /// <summary>True if the frames in the current second exceed the rate limit. For a gRPC client, stream resets and streams without a valid request do not
+    /// count against the limit. A call to <see cref="NoteGrpcCall"/> can make this property false again.</summary>
     /// <remarks>The rate limit is high enough for a client to open all of its allowed streams at once.</remarks>
     public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
-    /// <summary>Records a valid request. Kestrel does not report malformed streams, so every new stream counts against the rate limit until its request is
-    /// recorded as valid. Thread-safe.</summary>
+    /// <summary>Records a valid request. Kestrel does not report malformed streams. Every new stream counts against the rate limit until this method reports
+    /// that its request is valid. Thread-safe.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
 
     /// <summary>Records that a gRPC call was admitted. Once the server has admitted one gRPC call on a connection, the client may cancel any number of calls. A

@@ -8,10 +8,10 @@ internal static class OpenFileLimit
 
     private const string LineStart = "Max open files";
 
-    /// <summary>How many client connections to allow.</summary>
+    /// <summary>Computes how many client connections the limit on open files allows.</summary>
     /// <param name="open">Files that are open now. Each loaded library takes one or two descriptors.</param>
     /// <param name="limits">The lines of <c>/proc/self/limits</c>; empty if there is no such file.</param>
-    /// <returns><paramref name="wanted"/>, or fewer if the process may not open that many files.</returns>
+    /// <returns>The <paramref name="wanted"/> number of connections, or fewer if the process cannot open that many files.</returns>
     public static int MaxConnections(int wanted, int open, IEnumerable<string> limits)
     {
         // The runtime raises the soft limit to the hard limit, so read the hard limit from the second column.

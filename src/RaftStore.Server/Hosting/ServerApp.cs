@@ -32,8 +32,8 @@ internal static class ServerApp
     /// <summary>The minimum read-ahead, which is the size of one Kestrel buffer.</summary>
     private const int MinReadAheadBytes = 4 << 10;
 
-    /// <summary>The number of unfinished requests that must fit into 1/16 of the node's memory. On a node with little memory, Kestrel's read buffer is made
-    /// smaller to fit that many requests.</summary>
+    /// <summary>Kestrel's read buffer is sized so that this many unfinished requests fit into 1/16 of the node's memory. Only a node with little memory needs a
+    /// smaller read buffer.</summary>
     private const int UnfinishedRequests = 2000;
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
@@ -69,7 +69,8 @@ internal static class ServerApp
         AddServices(builder.Services, settings, loggers);
         builder.Services.AddApi();
 
-        // Every request completes within this timeout. A connection stays open longer only if its client stops sending or reading.
+        // The shutdown timeout is longer than the request timeout, so running requests have time to finish. A connection outlasts the shutdown timeout only if
+        // its client stops sending or reading.
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500));
         WebApplication app = builder.Build();
         app.UseApi();

@@ -80,11 +80,11 @@ internal sealed class AccessControlMiddleware(
     }
 }
 
-/// <summary>Closes the connection if an unauthenticated client opens HTTP/2 streams too fast. Rejecting individual requests would not protect the node, because
-/// a rejected stream still holds memory.</summary>
+/// <summary>Closes the connection if an unauthenticated client opens HTTP/2 streams too fast. Rejecting only the excess requests would not protect the node,
+/// because an HTTP/2 stream holds memory even after its request is rejected.</summary>
 internal sealed class UnauthenticatedStreamLimiter(Authorizer permissions, ClientLimits limits)
 {
-    /// <summary>Counts an unauthenticated request. Does nothing while authentication is disabled.</summary>
+    /// <summary>Counts an unauthenticated request. Requests are counted only while authentication is enabled.</summary>
     public void Count(HttpContext context)
     {
         if (HttpProtocol.IsHttp2(context.Request.Protocol) && permissions.Rules is { IsEnabled: true }

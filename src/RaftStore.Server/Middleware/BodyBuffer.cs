@@ -3,7 +3,8 @@ using System.Net;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Buffers a request body. A body that arrives in a single read is copied once. A body that takes several reads is stored in pieces that are joined at
-/// the end, so memory is allocated only as data arrives. The caller can ask for free space in front of the body. Reusable, but not thread-safe.</summary>
+/// the end, so memory is allocated only as data arrives. The caller can reserve bytes at the start of the buffer, before the body. Reusable, but not
+/// thread-safe.</summary>
 internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
 {
     /// <summary>The size of each piece in which a body is buffered. A piece is small enough to stay off the large object heap.</summary>

@@ -7,7 +7,7 @@ namespace RaftStore.Server.Middleware;
 /// bodies that are still arriving.</summary>
 internal sealed class BodyReader(ServerSettings settings) : IDisposable
 {
-    /// <summary>The delay before a connection is aborted, so that the response can reach the client first.</summary>
+    /// <summary>How long to wait before aborting a connection. The wait lets the error response reach the client.</summary>
     private static readonly TimeSpan AbortDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly RequestBodyBudget _arriving = new(
@@ -100,8 +100,8 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
     }
 
     /// <summary>Removes Kestrel's limit for this body, because this class counts the bytes itself. Without a limit, Kestrel drains a rejected body for up to
-    /// five seconds. Some clients send their whole body before they read the response. Because Kestrel drains the body, those clients get the error response
-    /// instead of a connection reset.</summary>
+    /// five seconds. Some clients send their whole body before they read the response. If Kestrel did not drain a rejected body, a client that is still sending
+    /// would get a connection reset instead of the error response.</summary>
     private static void RemoveKestrelLimit(HttpContext context)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } feature)

@@ -14,7 +14,8 @@ internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
     private const string LeaderHeader = "RaftStore-Leader";
     private const string TermHeader = "RaftStore-Term";
 
-    /// <summary>Cached header values for the leader and the term. The values change only after an election or a membership change.</summary>
+    /// <summary>Cached header values for the leader and the term. The leader's name and the term change only after an election or a membership
+    /// change.</summary>
     private LeaderHeaderCache _texts = LeaderHeaderCache.Unknown;
 
     /// <summary>The id of this node's cluster, which never changes; null until the cluster is bootstrapped.</summary>

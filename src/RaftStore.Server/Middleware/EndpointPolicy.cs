@@ -1,19 +1,18 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>The state that the node must be in to serve an endpoint. The values are cumulative: each one also requires the conditions of the earlier
-/// values.</summary>
+/// <summary>The state that the node must be in to serve an endpoint. Each state in this enum includes the requirements of all states before it.</summary>
 internal enum RequiredNodeState
 {
     /// <summary>Any state.</summary>
     None,
 
-    /// <summary>The node is a member of a cluster.</summary>
+    /// <summary>The node must be a member of a cluster.</summary>
     Bootstrapped,
 
-    /// <summary>The node is not shutting down.</summary>
+    /// <summary>The node must not be shutting down.</summary>
     Running,
 
-    /// <summary>The node has loaded its state machine, and is not quarantined (taken out of service because its state is corrupt).</summary>
+    /// <summary>The node must have loaded its state machine, and must not be quarantined (taken out of service because its state is corrupt).</summary>
     Serving,
 }
 
@@ -21,10 +20,11 @@ internal enum RequiredNodeState
 internal interface IErrorFormat
 {
     /// <summary>Writes an error response.</summary>
-    /// <returns>False if the client expects another error format, in which case the error is written as <c>application/problem+json</c>.</returns>
+    /// <returns>False if the client does not expect this error format. The caller then writes the error as <c>application/problem+json</c>.</returns>
     bool TryWrite(HttpContext context, Problem problem);
 
-    /// <summary>Returns the audit outcome of the error that the handler wrote in this format. Returns null if the handler wrote no error.</summary>
+    /// <summary>If the handler wrote an error in this format, returns the outcome to record in the audit log. Returns null if the handler wrote no
+    /// error.</summary>
     string? OutcomeOf(HttpContext context);
 }
 
@@ -70,8 +70,8 @@ internal sealed record EndpointPolicy
     /// <summary>True if a request may wait for other requests, as watches and locks do.</summary>
     public bool IsLongRunning { get; init; }
 
-    /// <summary>True for an endpoint of etcd's API. etcd's clients do not retry a rejected write. A node therefore delays etcd requests while it starts, and
-    /// keeps serving them while it stops. Each request also extends the lifetime of its login token.</summary>
+    /// <summary>True for an endpoint of etcd's API. etcd's clients do not retry a rejected write. To avoid rejecting etcd requests, a node delays them during
+    /// startup and keeps serving them during shutdown. Each etcd request also extends the lifetime of its login token.</summary>
     public bool IsEtcd { get; init; }
 
     /// <summary>True for a gRPC method.</summary>

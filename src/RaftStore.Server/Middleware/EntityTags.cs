@@ -48,7 +48,7 @@ internal static class EntityTags
         return new Problem(ProblemType.InvalidCondition, $"{header} must be one mod revision in double quotes, such as \"5\", or *.");
     }
 
-    /// <summary>Parses the condition of a write.</summary>
+    /// <summary>Parses the <c>If-Match</c> and <c>If-None-Match</c> headers of a write.</summary>
     public static Problem? TryParseForWrite(IHeaderDictionary headers, out KvCondition condition)
     {
         condition = KvCondition.None;

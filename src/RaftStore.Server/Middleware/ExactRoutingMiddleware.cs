@@ -16,7 +16,8 @@ internal sealed class ExactRoutingMiddleware
     private readonly bool _hasMetricsPort;
 
     /// <summary>Validates the endpoints. The host calls this constructor at startup, before the server accepts connections.</summary>
-    /// <param name="fallbackFormat">The format of the 404 error for an unknown path, if the client expects that format.</param>
+    /// <param name="fallbackFormat">An alternative format for the 404 error of an unknown path. Only clients that expect the alternative format receive
+    /// it.</param>
     /// <exception cref="InvalidOperationException">An endpoint has no permission or no HTTP method.</exception>
     public ExactRoutingMiddleware(RequestDelegate next, EndpointDataSource endpoints, IErrorFormat fallbackFormat, ServerSettings settings)
     {
@@ -100,7 +101,8 @@ internal sealed class ExactRoutingMiddleware
             new EndpointPolicy { Permission = RequiredPermission.None, NodeState = RequiredNodeState.None, IsUnmetered = true, ErrorFormat = format }),
         displayName: "404");
 
-    /// <summary>The slow path, for requests that will fail: an unknown path, a wrong method, a dot segment or an empty key.</summary>
+    /// <summary>Routes a request again, using its raw path. Only invalid requests need rerouting: those with an unknown path, a wrong method, a dot segment or
+    /// an empty key.</summary>
     private ApiRequest Reroute(HttpContext context, RequestTarget target, bool isMetricsPort)
     {
         RouteEndpoint[] atPath = Array.FindAll(_endpoints, endpoint => Serves(endpoint, target, isMetricsPort));

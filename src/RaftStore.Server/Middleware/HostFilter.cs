@@ -4,8 +4,8 @@ using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Prevents DNS rebinding, in which a web page points its own host name at this node. Only HTTP/1.1 without TLS is vulnerable: with TLS, the browser's
-/// certificate check fails, and browsers use HTTP/2 only over TLS. The filter ignores ports.</summary>
+/// <summary>Prevents DNS rebinding, in which a web page points its own host name at this node. Only HTTP/1.1 without TLS is vulnerable to DNS rebinding. With
+/// TLS, the browser rejects this node's certificate, and browsers use HTTP/2 only over TLS. The filter ignores ports.</summary>
 internal sealed class HostFilter
 {
     private readonly FrozenSet<string>.AlternateLookup<ReadOnlySpan<char>> _hosts;

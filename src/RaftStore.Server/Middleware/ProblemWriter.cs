@@ -3,7 +3,8 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Writes error responses as <c>application/problem+json</c> (RFC 9457). For a write, <c>outcome</c> says whether it was applied.</summary>
+/// <summary>Writes error responses as <c>application/problem+json</c> (RFC 9457). If a write fails, the error's <c>outcome</c> field says whether the write was
+/// applied.</summary>
 internal static class ProblemWriter
 {
     private static readonly Microsoft.Extensions.Primitives.StringValues Challenges = new(["Bearer realm=\"raftstore\"", "Basic realm=\"raftstore\""]);

@@ -11,7 +11,7 @@ internal ref struct QueryReader(ReadOnlySpan<char> query)
     /// <summary>The current parameter's value, not decoded; empty if it has none.</summary>
     public ReadOnlySpan<char> Value { get; private set; }
 
-    /// <summary>False for <c>name</c> alone, true for <c>name=</c>.</summary>
+    /// <summary>True if the current parameter has an equals sign (<c>name=</c>); false if it is only a <c>name</c>.</summary>
     public bool HasValue { get; private set; }
 
     /// <summary>The error for an unknown parameter.</summary>

@@ -3,7 +3,7 @@ using System.Net;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Limits the memory for partly received bodies. A body that stops arriving is aborted. If memory is short, the body that has stalled longest is
-/// aborted to make space for a new body. A client therefore cannot hold memory indefinitely by leaving its request unfinished.</summary>
+/// aborted to make space for a new body. Aborting stalled bodies prevents a client from holding memory indefinitely with an unfinished request.</summary>
 /// <remarks>Kestrel's minimum data rate is not enough, because it is averaged from the start of the request. If only the average rate were enforced, a client
 /// could send almost a whole megabyte at once and then stall for 15 minutes.</remarks>
 internal sealed class RequestBodyBudget : IDisposable
@@ -27,7 +27,7 @@ internal sealed class RequestBodyBudget : IDisposable
     private readonly ITimer _timer;
     private readonly Lock _gate = new();
 
-    /// <summary>The arriving bodies, ordered by their last progress, oldest first.</summary>
+    /// <summary>The request bodies that are still arriving. The body that has gone longest without progress comes first.</summary>
     private readonly LinkedList<PendingRequestBody> _bodies = new();
 
     private readonly Dictionary<IPAddress, long> _bytesByClient = [];
@@ -63,12 +63,12 @@ internal sealed class RequestBodyBudget : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    /// <summary>Waits before the next attempt to reserve memory. During the wait, a stalled body reaches its timeout, so the next attempt can abort that
-    /// body.</summary>
+    /// <summary>Waits before the next attempt to reserve memory. The wait is long enough for any stalled body to time out, so the next attempt can abort a
+    /// stalled body and take its memory.</summary>
     public Task WaitForRetryAsync() => Task.Delay(StallTimeoutUnderPressure, _time);
 
     /// <summary>Reserves memory for more of a body, if necessary by aborting another body.</summary>
-    /// <returns>False if there is no memory now, or this body itself was aborted.</returns>
+    /// <returns>False if no memory is available now, or if the given body has been aborted.</returns>
     public bool TryReserve(PendingRequestBody body, int bytes)
     {
         if (body.Node.List is null && body.AbortReason is null && _isShortOfMemory())
@@ -129,7 +129,7 @@ internal sealed class RequestBodyBudget : IDisposable
     /// <summary>Stops tracking a body: it is complete, or its request has ended.</summary>
     public void Leave(PendingRequestBody body)
     {
-        // Checking whether the body is in the list needs no lock, because only the body's own request adds it.
+        // This check needs no lock, because only the request that owns a body can add that body to the list.
         if (body.Node.List is not null)
         {
             lock (_gate)
@@ -159,8 +159,8 @@ internal sealed class RequestBodyBudget : IDisposable
             return slowest;
         }
 
-        // No body is stalled, so evict a body of the client that holds the most memory. Evict only if that client holds more memory than the requesting client
-        // would hold after its reservation. Two clients that hold equal amounts of memory therefore cannot keep evicting each other's bodies.
+        // No body is stalled, so evict a body of the client that holds the most memory. Evict a body only if its client holds more memory than the requesting
+        // client would hold with the new bytes. Without this condition, two clients with equal amounts of memory could keep evicting each other's bodies.
         (IPAddress client, long held) = _bytesByClient.MaxBy(entry => entry.Value);
         return held > _bytesByClient.GetValueOrDefault(newcomer.Client) + bytes ? _bodies.First(body => body.Client.Equals(client)) : null;
     }
@@ -172,7 +172,7 @@ internal sealed class RequestBodyBudget : IDisposable
         body.AbortReason = new Problem(type, why);
         Remove(body);
 
-        // Cancelling the read wakes the request, which frees the memory a moment later.
+        // Cancel the pending read, so that the aborted request wakes up and frees its buffer.
         body.Reader.CancelPendingRead();
     }
 

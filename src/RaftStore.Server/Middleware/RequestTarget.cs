@@ -32,8 +32,8 @@ internal readonly struct RequestTarget
     /// <summary>Path and query, for a redirect.</summary>
     public string PathAndQuery => _raw[_pathStart..];
 
-    /// <summary>Splits a raw target. In the absolute form (<c>http://host/path</c>), scheme and host are skipped: the server has already compared them
-    /// with the <c>Host</c> header.</summary>
+    /// <summary>Splits a raw target. If the target is an absolute URL (<c>http://host/path</c>), the scheme and the host are skipped. The server has already
+    /// checked an absolute URL against the <c>Host</c> header.</summary>
     public static RequestTarget Parse(string rawTarget)
     {
         int pathStart = 0;
@@ -48,8 +48,8 @@ internal readonly struct RequestTarget
         return new RequestTarget(rawTarget, pathStart, mark < 0 ? rawTarget.Length : pathStart + mark);
     }
 
-    /// <summary>True if the path has a segment <c>.</c> or <c>..</c>; dots and slashes may be percent-encoded. Clients and proxies remove dot segments, so the
-    /// request would address a different key.</summary>
+    /// <summary>True if the path has a segment <c>.</c> or <c>..</c>; dots and slashes may be percent-encoded. Clients and proxies remove dot segments, so a
+    /// path that contains one could end up addressing a different key.</summary>
     public static bool HasDotSegment(ReadOnlySpan<char> path)
     {
         if (!path.ContainsAny('.', '%'))
@@ -57,7 +57,7 @@ internal readonly struct RequestTarget
             return false;
         }
 
-        // Dots seen in the current segment; -1 if it has any other character.
+        // The number of dots in the current path segment; -1 if the segment contains anything other than dots.
         int dots = 0;
         for (int i = 0; i < path.Length; i++)
         {

@@ -102,7 +102,8 @@ internal sealed class RequestTelemetry
             .SetStatus(status >= StatusCodes.Status500InternalServerError ? ActivityStatusCode.Error : default);
     }
 
-    /// <summary>Clients can send any HTTP method, so all unusual methods share one name.</summary>
+    /// <summary>Returns the HTTP method's name for telemetry. Clients can send arbitrary methods, so all unusual methods are reported as
+    /// <c>other</c>.</summary>
     private static string MethodOf(HttpContext context) =>
         context.Request.Method is "GET" or "HEAD" or "PUT" or "POST" or "PATCH" or "DELETE" ? context.Request.Method : "other";
 }

@@ -8,7 +8,7 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Charges responses of either API to the memory budget. The memory is charged to the request's connection until the request ends.</summary>
 internal static class ResponseMemoryLimiter
 {
-    /// <summary>How many bytes of a long response are copied out of the store at a time. A single item may exceed this size.</summary>
+    /// <summary>How many bytes of a long response are copied out of the store at a time. A chunk may be larger if it holds a single long item.</summary>
     public const int ChunkBytes = 64 << 10;
 
     /// <summary>The number of bytes between flushes, which is half of Kestrel's response buffer.</summary>
@@ -30,8 +30,8 @@ internal static class ResponseMemoryLimiter
     public static Problem? HoldOrRefuse(this MemoryLimiter responses, HttpContext context, long bytes)
         => Keep(responses, context, bytes, responses.TryAcquire(OwnerOf(context), bytes));
 
-    /// <summary>The memory to reserve for streaming items over the HTTP API. Returns 0 if all items are short, because <see cref="SlowClientLimiter"/> already
-    /// limits the memory that their buffers use.</summary>
+    /// <summary>The memory to reserve for streaming items over the HTTP API. A response with only short items needs no reservation, because
+    /// <see cref="SlowClientLimiter"/> already limits the memory of connection buffers.</summary>
     public static long BytesFor(int longestItemBytes) => longestItemBytes > ChunkBytes ? longestItemBytes : 0;
 
     /// <summary>Measures the page that a cursor will return, without copying values. Resets the cursor afterwards.</summary>
@@ -70,8 +70,8 @@ internal static class ResponseMemoryLimiter
     public static ScanTimeSlice NextTimeSlice(this HttpContext context) =>
         context.Features.Get<ApiRequest>() is { Fairness: { } fairness } request ? fairness.NextTimeSlice(request.Caller) : default;
 
-    /// <summary>Waits for the request's turn (fair queuing) before a large JSON body is parsed. Parsing a large body is CPU-intensive, so it is scheduled like
-    /// one step of a long range scan.</summary>
+    /// <summary>Waits for the request's turn (fair queuing) before a large JSON body is parsed. Parsing a large body is CPU-intensive, so it takes turns with
+    /// other expensive work, such as long range scans.</summary>
     /// <returns>Null, or the error to respond with. While the request waits, its body counts against the memory limit for queued requests.</returns>
     public static ValueTask<Problem?> WaitToParseAsync(this ApiRequest request, int bodyBytes) =>
         bodyBytes > ChunkBytes && request.Fairness is { } fairness ? fairness.FirstTimeSliceAsync(request.Call, bodyBytes) : default;

@@ -11,11 +11,11 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next) : GuardMiddlewa
     /// <summary>The header with a lock's name and fencing token.</summary>
     public const string FenceHeader = "RaftStore-Fence";
 
-    /// <summary>The header in which a client confirms that it has received the results of its session's writes.</summary>
+    /// <summary>The header with which a client acknowledges the write results that it has received in its session.</summary>
     public const string AckHeader = "RaftStore-Session-Ack";
 
-    /// <summary>True if a request may have the idempotency and fencing headers. These headers are allowed on writes to the store, but not on changes to members
-    /// or accounts.</summary>
+    /// <summary>True if a request may have the idempotency and fencing headers. Idempotency and fencing headers are allowed on writes to the store, but not on
+    /// changes to members or accounts.</summary>
     public static bool AppliesTo(string method, RequiredPermission permission) => ProblemWriter.IsWrite(method)
         && (permission & (RequiredPermission.Keys | RequiredPermission.Authenticated | RequiredPermission.Settings)) != RequiredPermission.None;
 

@@ -6,7 +6,7 @@ namespace RaftStore.Server.Telemetry;
 /// <summary>Exports our metrics under the names that etcd's alert rules use. <c>docs/monitoring.md</c> lists the differences.</summary>
 internal static class EtcdMetrics
 {
-    /// <summary>Adds the aliases. The original instruments must already be declared.</summary>
+    /// <summary>Adds etcd's metric names as aliases. Declare RaftStore's own instruments before you call this method.</summary>
     /// <param name="methods">All gRPC methods that the server has.</param>
     public static void AddTo(PrometheusExporter exporter, IEnumerable<IMethod> methods)
     {
@@ -14,8 +14,8 @@ internal static class EtcdMetrics
         Add("etcd_disk_backend_commit_duration_seconds", "raftstore_raft_apply_duration_seconds");
         Add("etcd_disk_wal_fsync_duration_seconds", "raftstore_log_sync_duration_seconds");
 
-        // The database's total size equals its size in use, because RaftStore has no fragmentation. The database size excludes old revisions, because they are
-        // dropped whenever puts need the space.
+        // The database's total size equals its size in use, because RaftStore has no fragmentation. The reported database size excludes old revisions, because
+        // the store drops them whenever it needs space for new writes.
         Add("etcd_mvcc_db_total_size_in_bytes", "raftstore_quota_live_bytes");
         Add("etcd_mvcc_db_total_size_in_use_in_bytes", "raftstore_quota_live_bytes");
         Add("etcd_network_peer_round_trip_time_seconds", "raftstore_peer_round_trip_duration_seconds");

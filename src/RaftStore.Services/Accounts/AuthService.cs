@@ -82,8 +82,8 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
         => PutUserAsync(call, name, roles, condition, _ => password is null ? default : passwords.HashAsync(password));
 
     /// <summary>Creates or changes a user, with a password hash that the caller provides.</summary>
-    /// <param name="makeHash">A callback that takes the existing user, if there is one. The callback returns the new hash, null to keep the current hash, or an
-    /// error.</param>
+    /// <param name="makeHash">A callback that computes the password hash, given the existing user (null for a new user). The callback returns the new hash,
+    /// null to keep the current hash, or an error.</param>
     public async ValueTask<Problem?> PutUserAsync(ServiceCallContext call, string name, IReadOnlyList<string>? roles, KvConditionKind condition,
         Func<AuthAccount?, ValueTask<(string? Hash, Problem? Problem)>> makeHash)
     {
@@ -96,8 +96,8 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
 
         (string? hash, Problem? unusable) = await makeHash(current!.FindUser(name));
 
-        // Proposing the change as Caller.Cluster is safe, because the callback authorizes the real caller. The change is applied only if the auth rules have
-        // not changed since the caller was authorized.
+        // The change can safely be proposed as Caller.Cluster, because AuthorizeUserChange checks the real caller's permissions below. The change is applied
+        // only if the auth rules have not changed since the caller was authorized.
         return unusable ?? await ChangeAsync(call with { Caller = Caller.Cluster }, rules => (condition, rules.FindUser(name)) switch
         {
             _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthDecision(null, denied),

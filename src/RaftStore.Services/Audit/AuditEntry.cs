@@ -2,7 +2,7 @@ using RaftStore.Kv;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>Collects the audit data of one request. Keys are recorded during the permission check, so every key access is audited.</summary>
+/// <summary>Collects the audit data of one request. The permission check records each key that it checks, so no key access can escape the audit log.</summary>
 /// <param name="log">The audit log to write to.</param>
 /// <param name="action">The requested action.</param>
 /// <param name="who">The caller's name; null if the caller is unauthenticated.</param>
@@ -24,14 +24,14 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>True if the caller used a machine token. The caller's name alone is ambiguous, because a token and a user may have the same name.</summary>
     public bool IsOfToken { get; init; }
 
-    /// <summary>True if the request may be part of an attempt to flood the audit log. The flag is set if the caller is being rate-limited, or is anonymous
-    /// while authentication is enabled.</summary>
+    /// <summary>True if the request may be part of an attempt to flood the audit log. A request counts as a possible flood if its caller is rate-limited, or if
+    /// the caller is anonymous although authentication is enabled.</summary>
     public bool MayBeFlood { get; init; }
 
     /// <summary>Whether a transaction's comparisons held; null for other requests.</summary>
     public bool? Succeeded { get; set; }
 
-    /// <summary>Returns a wrapper around the permissions that records every key it checks.</summary>
+    /// <summary>Wraps the caller's permissions, so that every key that is checked is also recorded in this audit entry.</summary>
     /// <param name="revision">The store revision that the request reads; 0 for none.</param>
     public AccountPermissions Telling(AccountPermissions granted, long revision)
     {
@@ -45,8 +45,8 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>Records the revision that a request has written or read.</summary>
     public void NoteRevision(long revision) => _revision = Math.Max(_revision, revision);
 
-    /// <summary>Writes a line. A watch stream writes one line per watch.</summary>
-    /// <param name="outcome"><c>ok</c>, or the name of the error.</param>
+    /// <summary>Writes a line to the audit log. A stream of watches gets one audit line for each watch.</summary>
+    /// <param name="outcome">The request's outcome: <c>ok</c>, or the name of the error.</param>
     public void Write(string outcome)
     {
         _isWritten = true;

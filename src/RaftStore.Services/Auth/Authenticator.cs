@@ -75,8 +75,8 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
         return new((known.Caller with { From = anonymous.From, Port = anonymous.Port }, null));
     }
 
-    /// <summary>Extends a login in the background. The token is extended by 1/8 more than its TTL, so that most later requests need not write another extension
-    /// to the Raft log.</summary>
+    /// <summary>Extends a login token's lifetime in the background. The new lifetime is 1/8 longer than the login TTL, so that most later requests need not
+    /// write another extension to the Raft log.</summary>
     private void Extend(ValidatedToken known)
     {
         (long nowMs, long extendedMs) = (NowMs, Volatile.Read(ref known.ExtendedMs));

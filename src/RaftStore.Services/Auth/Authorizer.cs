@@ -33,10 +33,10 @@ internal sealed class Authorizer(NodeHost host)
     /// <summary>Records that a quorum has confirmed that this node is up to date.</summary>
     public void NoteCaughtUp() => _hasCaughtUp = true;
 
-    /// <summary>Checks that this node's auth rules are recent enough to authorize a stale read. If authentication is disabled in a restarted node's local
-    /// state, the node must catch up before it serves stale reads. Authentication may have been enabled while the node was down. A node that has no leader is
-    /// exempt if it also has no users or tokens, because authentication has never protected its data.</summary>
-    /// <returns>Null if this node's auth rules can be used.</returns>
+    /// <summary>Checks that this node's auth rules are recent enough to authorize a stale read. Authentication may have been enabled while the node was down.
+    /// If a restarted node's own state says that authentication is disabled, the node must catch up before it serves stale reads. A node without a leader need
+    /// not catch up if it has no users or tokens, because its data was never protected.</summary>
+    /// <returns>Null if this node's auth rules are recent enough; otherwise the error.</returns>
     public Problem? CheckCaughtUp()
     {
         _hasCaughtUp = _hasCaughtUp || host.Replica?.Status.FreshAsOfMs >= 0;
@@ -45,7 +45,7 @@ internal sealed class Authorizer(NodeHost host)
     }
 
     /// <summary>Checks a call.</summary>
-    /// <param name="rules">The users and roles. If the node has loaded no data yet, the rules are null and every call is allowed.</param>
+    /// <param name="rules">The users and roles. The auth rules are null until the node has loaded its data, and null rules allow every call.</param>
     public static Problem? Check(in ServiceCallContext call, AuthView? rules)
     {
         if (call.Permission == RequiredPermission.None || rules is not { IsEnabled: true })

@@ -12,8 +12,8 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>The connection's remote port. The port distinguishes connections from the same address.</summary>
     public int Port { get; init; }
 
-    /// <summary>A hash of the caller's address and port, which selects the request queues for the connection. The hash has a random seed per process, so a
-    /// client cannot deliberately collide with another connection.</summary>
+    /// <summary>A hash of the caller's address and port. The hash decides which queues hold the connection's requests. The hash has a random seed per process,
+    /// so a client cannot deliberately collide with another connection.</summary>
     public int Connection => HashCode.Combine(From, Port);
 
     /// <summary>The revision of the password or token that the caller presented; see <see cref="AuthAccount"/>.</summary>
@@ -28,7 +28,8 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>The user name from a failed login; otherwise null.</summary>
     public string? Claimed { get; init; }
 
-    /// <summary>Why authentication failed, or null. The error is set only for endpoints whose handlers receive unauthenticated requests.</summary>
+    /// <summary>Why authentication failed, or null. A handler sees an authentication error here only if its endpoint accepts unauthenticated
+    /// requests.</summary>
     public Problem? Refusal { get; init; }
 
     /// <summary>True if the caller is authenticated.</summary>

@@ -24,8 +24,8 @@ internal sealed partial class PasswordHashing : IDisposable
     /// <summary>The maximum number of failed logins per minute from one address, across all users.</summary>
     private const int MaxAddressFailures = 100;
 
-    /// <summary>The maximum number of queued password checks per address. This constant also limits how many addresses may have password checks queued.
-    /// Addresses are served round-robin.</summary>
+    /// <summary>The maximum number of queued password checks per address. At most this many addresses may have password checks in the queue. Addresses are
+    /// served round-robin.</summary>
     private const int MaxWaiting = 1000;
 
     /// <summary>The maximum bcrypt cost, at which a hash takes about a second. etcd's default is 10.</summary>

@@ -12,7 +12,7 @@ internal readonly record struct ServiceCallContext(Caller Caller, RequiredPermis
     /// <summary>The idempotency key and fencing token of a write; null if there are none.</summary>
     public WriteGuard? Guard { get; init; }
 
-    /// <summary>True to keep waiting while no leader is known, as etcd does. The wait is limited to the sum of the request timeout and two election
+    /// <summary>True to keep waiting while no leader is known, as etcd does. A call waits for a leader for at most the request timeout plus two election
     /// timeouts.</summary>
     public bool WaitsForLeader { get; init; }
 

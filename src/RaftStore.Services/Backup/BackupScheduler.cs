@@ -8,9 +8,9 @@ namespace RaftStore.Services.Backup;
 
 /// <summary>Decides when this node takes a backup, archives changes and prunes, and reports failures. The scheduler exists only if <c>--backup-to</c> is
 /// set.</summary>
-/// <remarks>Progress is read from the backup target, so it survives a restart or a leader change. Normally the leader does the work. A follower takes over if
-/// the files in its own backup target show that a backup or an archive is overdue (ADR 30). All work runs on one dedicated thread, so a target that hangs
-/// blocks nothing else. The public members are thread-safe.</remarks>
+/// <remarks>The scheduler reads the backup target to learn what is already backed up, so a restart or a leader change loses no progress. Normally the leader
+/// takes the backups and archives the changes. A follower takes over if the files in its own backup target show that a backup or an archive is overdue (ADR
+/// 30). All work runs on one dedicated thread, so a target that hangs blocks nothing else. The public members are thread-safe.</remarks>
 #pragma warning disable CA1001 // The thread may outlive the server if the target hangs, so only the thread disposes of anything.
 internal sealed class BackupScheduler
 #pragma warning restore CA1001
@@ -20,7 +20,7 @@ internal sealed class BackupScheduler
     /// <summary>How often <see cref="BackupWriter.Watch"/> runs. The timestamps of archived changes are only as precise as this interval.</summary>
     private const int WatchIntervalMs = 100;
 
-    /// <summary>A follower gives the leader this many times the expected upload time before it takes over an overdue full backup.</summary>
+    /// <summary>Before a follower takes over an overdue full backup, it waits for the expected upload time multiplied by this factor.</summary>
     private const int SlowestUpload = 10;
 
     /// <summary>The time without a response after which the target is considered unresponsive. Requests to S3 time out earlier, but a network file system may
@@ -51,11 +51,11 @@ internal sealed class BackupScheduler
     private ArchiveFile? _justVerified;
     private string? _loggedError;
 
-    // The changes and the backup that this follower is waiting for the leader to write, each with the time when the wait began.
+    // A follower waits for the leader to archive changes and to take backups. These fields record what the follower is waiting for, and since when.
     private (long Revision, long SinceMs) _expectedChanges;
     private (ArchiveFile? After, long SinceMs)? _expectedBackup;
 
-    /// <exception cref="SettingsException">The target, the endpoint or the key file is not valid.</exception>
+    /// <exception cref="SettingsException">The backup target, the S3 endpoint or the encryption key file is not valid.</exception>
     public BackupScheduler(NodeHost host, ServerSettings settings, ILoggerFactory loggers)
     {
         (_host, _settings, _log) = (host, settings, loggers.CreateLogger("RaftStore.Backup"));
@@ -96,11 +96,11 @@ internal sealed class BackupScheduler
         Backups = [.. _writer.Backups.Reverse().Select(backup => new BackupInfo(backup.Name, backup.Time, backup.Revision, backup.Bytes))],
     };
 
-    /// <summary>How often the target is listed.</summary>
+    /// <summary>How often the scheduler lists the files in the backup target.</summary>
     private int PollMs => Math.Clamp(6 * _settings.BackupArchiveIntervalMs, 3000, 60_000);
 
-    /// <summary>How long a follower waits for the leader to do overdue backup work before doing the work itself. The delay differs per member, so that only one
-    /// follower takes over. Read replicas come last.</summary>
+    /// <summary>How long a follower waits for the leader to do overdue backup work before doing the work itself. Each member waits for a different time, so
+    /// that only one follower takes over the backups. Read replicas come last.</summary>
     private long GraceMs => _settings.BackupArchiveIntervalMs + PollMs
         + (PollMs / 3 * _host.Members!.Members.Count(member => (member.IsReadReplica, member.Id.Value).CompareTo((_host.IsReadReplica, _host.Id.Value)) < 0));
 
@@ -192,7 +192,7 @@ internal sealed class BackupScheduler
                 _writer.NoteProgress();
                 _isWorking = true;
 
-                // Another node may have done the work since the last listing.
+                // List the backup target again, because another node may already have done this job.
                 if (job != _list && (!_isLeader || job == _backup))
                 {
                     Refresh();
@@ -228,7 +228,7 @@ internal sealed class BackupScheduler
         job.Error = failure is OperationCanceledException && _stopping.IsCancellationRequested ? job.Error : $"cannot {job.Verb} {_archive.Location}: {reason}";
     }
 
-    /// <summary>Logs when backups begin to fail, and when they work again. A message for each retry would flood the log.</summary>
+    /// <summary>Logs when backups begin to fail, and when they work again. Logging every failed retry would flood the log.</summary>
     private void LogChange()
     {
         string? error = Error;
@@ -256,8 +256,8 @@ internal sealed class BackupScheduler
         bool hasNewTables = ChangeArchiveWriter.HashOfTables(view) != _writer.ArchivedTables;
         if (!_isLeader)
         {
-            // ArchivedTables, the hash of the archived users and settings, is zero until this node first writes to the backup target. A node that has not
-            // written yet cannot tell whether the users and settings are already archived.
+            // ArchivedTables, the hash of the archived users and settings, is zero until this node first writes to the backup target. Before its first write to
+            // the backup target, a node cannot tell whether the users and settings are already archived.
             return _stopping.IsCancellationRequested
                 ? archived < view.Revision || (hasNewTables && _writer.ArchivedTables != UInt128.Zero)
                 : archived < _expectedChanges.Revision && NowMs >= _expectedChanges.SinceMs + GraceMs;
@@ -296,8 +296,8 @@ internal sealed class BackupScheduler
         bool isUnscheduled = DateTime.UtcNow < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs);
         _justVerified = _writer.WriteBackup(ArchiveMeanwhile);
 
-        // Rate-limit unscheduled backups. A gap in the change archive triggers a backup, so repeated gaps could otherwise cause all older backups to be pruned
-        // within minutes.
+        // Rate-limit unscheduled backups. Every gap in the change archive triggers a backup. Without a rate limit, repeated gaps could create so many backups
+        // that all older ones are pruned within minutes.
         _nextUnscheduledMs = isUnscheduled ? NowMs + (_settings.BackupIntervalMs / 4) : _nextUnscheduledMs;
     }
 

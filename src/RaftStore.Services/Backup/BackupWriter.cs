@@ -17,17 +17,20 @@ namespace RaftStore.Services.Backup;
 /// <param name="stopping">Abandons a full backup.</param>
 internal sealed class BackupWriter(NodeHost host, ServerSettings settings, BackupArchive archive, ILogger log, CancellationToken stopping)
 {
-    /// <summary>How many times faster changes may be archived than a full backup is written. Archiving must keep up with the clients' writes.</summary>
+    /// <summary>The rate limit for archiving changes, as a multiple of the rate limit for full backups. Archiving must keep up with the clients'
+    /// writes.</summary>
     private const int ChangesSpeedup = 4;
 
-    /// <summary>A backup must leave this much space free on the data disk. The node's snapshots need additional free space: twice the store's size.</summary>
+    /// <summary>A backup must leave this much space free on the data disk. In addition, twice the store's size must stay free for the node's
+    /// snapshots.</summary>
     private const long ReservedBytes = 256 << 20;
 
     private readonly ChangeTimeEstimator _clock = new();
     private volatile IReadOnlyList<ArchiveFile> _backups = [];
     private long _archived;
 
-    // The revision at which archiving stopped because the next changes were compacted. A full backup is needed while _stuckAt equals _archived.
+    // The revision at which archiving stopped because the next changes were compacted. While _stuckAt equals _archived, archiving cannot continue without a new
+    // full backup.
     private long _stuckAt;
 
     // Keeps unarchived changes in memory, even if a client compacts them.
@@ -59,8 +62,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
 
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
-    /// <summary>Records the wall-clock time of the current revision. If the store's memory is nearly full, this method also closes any backup reader that keeps
-    /// compacted history in memory. Call this method often.</summary>
+    /// <summary>Records the current revision together with the wall-clock time. If the store's memory is nearly full, this method also closes any backup reader
+    /// that keeps compacted history in memory. Call this method often.</summary>
     public void Watch()
     {
         if (Replica.View is not { } view)
@@ -84,7 +87,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         NoteProgress();
         ArchiveFile[] backups = [.. archive.ListBackups(host.Cluster).Where(backup => backup.IsVerified)];
 
-        // Trust _archived only if the newest backup is still the same. The backup target may have been replaced, and may now lack this node's archived changes.
+        // Trust _archived only if the newest backup has not changed since the last listing. If someone has replaced the backup target, the changes that this
+        // node archived may be missing from it.
         long from = backups is not [.., var newest] ? 0 : _backups is [.., var known] && known == newest ? _archived : newest.Revision;
         long archived = from == 0 ? 0 : archive.Reach(host.Cluster, from, bytes => Pause(bytes / ChangesSpeedup, _unarchived));
         if (archived > Replica.View?.Revision && Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None && archived > Replica.View?.Revision)
@@ -143,7 +147,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     }
 
     /// <summary>Takes a full backup, and verifies it.</summary>
-    /// <param name="meanwhile">A callback that runs often, so that changes can still be archived during a long backup.</param>
+    /// <param name="meanwhile">Called repeatedly during the backup, so that the caller can keep archiving changes.</param>
     public ArchiveFile WriteBackup(Action meanwhile)
     {
         long startedMs = NodeClock.SystemMs;
@@ -153,7 +157,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         CheckSpace(view, view.UsedBytes);
         if (CanArchive)
         {
-            // Archive the pending changes first. After the backup, archiving may continue from the backup's revision and skip all older changes.
+            // Archive the pending changes before taking the backup. Once a new backup exists, changes from before its revision might never be archived.
             WriteChanges();
         }
 
@@ -193,7 +197,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     }
 
     /// <summary>Applies the retention rule.</summary>
-    /// <param name="verified">The backup that this node has just verified.</param>
+    /// <param name="verified">The backup that this node has just written and verified.</param>
     /// <param name="meanwhile">Called after each deletion.</param>
     public void Prune(ArchiveFile verified, Action meanwhile)
     {
@@ -222,8 +226,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         return unarchived;
     }
 
-    /// <summary>Captures a state that includes every acknowledged write. If stale states were allowed, an isolated node could replace newer backups with
-    /// outdated ones.</summary>
+    /// <summary>Captures a state that includes every acknowledged write. If a node could back up a stale state, an isolated node could replace newer backups
+    /// with outdated ones.</summary>
     private CapturedState Capture() => OutcomeMapper.OfRead(Wait(Replica.ConfirmReadAsync(DeadlineMs))) is { } refused
         ? throw new BackupException(BackupError.Unavailable, refused.Detail.TrimEnd('.'))
         : Wait(Replica.CaptureAsync()) ?? throw new BackupException(BackupError.Unavailable, "this node is quarantined, overloaded or loading a snapshot");
@@ -248,7 +252,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     }
 
     /// <summary>Sleeps long enough to stay within <c>--backup-rate</c>. Many short pauses disturb requests less than a few long bursts.</summary>
-    /// <param name="reader">The reader in use. The backup is not throttled if memory is low and this reader keeps compacted history in memory.</param>
+    /// <param name="reader">The reader in use. If memory is low and the reader prevents compacted revisions from being freed, the backup runs at full
+    /// speed.</param>
     private void Pause(int bytes, KvReader? reader)
     {
         NoteProgress();

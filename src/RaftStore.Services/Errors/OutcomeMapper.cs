@@ -53,7 +53,7 @@ internal static class OutcomeMapper
     public static Problem? BeforeWrite(RefusalReason reason) => OfRefusal(reason, isWrite: true);
 
     /// <summary>The error for a command's result.</summary>
-    /// <returns>Null if the command succeeded. A transaction succeeds whichever branch it takes.</returns>
+    /// <returns>Null if the command succeeded. A transaction counts as successful even if its comparisons fail.</returns>
     public static Problem? OfResult(in KvResult result) => result.Status switch
     {
         KvStatus.Done or KvStatus.ComparisonFailed => null,
@@ -104,7 +104,7 @@ internal static class OutcomeMapper
             "The session of this Idempotency-Key has ended, or the result of the request is forgotten: an earlier try may have been applied, this one was not. "
             + "Read the keys, then continue with a new session (POST /v1/sessions). To write without a session, use a key that is not NUMBER.NUMBER."),
 
-        // With the status ResultForgotten, Version is 1 if the transaction's failure branch ran, and 0 otherwise.
+        // In a ResultForgotten result, the Version field is a flag: 1 if the transaction's failure branch ran, and 0 otherwise.
         KvStatus.ResultForgotten => new Problem(ProblemType.ResultForgotten,
             result.Version == 0
                 ? $"This write was applied by revision {result.Revision}, but its response was too long to keep. Read the keys."

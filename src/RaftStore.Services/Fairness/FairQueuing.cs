@@ -11,11 +11,11 @@ namespace RaftStore.Services.Fairness;
 /// <remarks>See <c>docs/overload.md</c> and ADR 35.</remarks>
 internal sealed partial class FairQueuing : IDisposable
 {
-    /// <summary>The lowest concurrency limit, in seats (a small request takes one seat). A batch of 256 small requests fills a group commit, and takes a few
-    /// milliseconds to apply.</summary>
+    /// <summary>The lowest concurrency limit, in seats (a small request takes one seat). This limit admits enough small requests to fill one group commit,
+    /// which takes a few milliseconds to apply.</summary>
     private const long MinSeats = 256;
 
-    /// <summary>The highest concurrency limit, in seats (a small request takes one seat). The highest limit allows 150,000 small requests per second at a
+    /// <summary>The highest concurrency limit, in seats (a small request takes one seat). This concurrency limit allows 150,000 small requests per second at a
     /// commit latency of 200 ms.</summary>
     private const long MaxSeats = 32 << 10;
 
@@ -122,8 +122,8 @@ internal sealed partial class FairQueuing : IDisposable
         "This node is overloaded, and rejects requests of {Client} in the queue for {Level}, {Rejected} so far. kvctl top shows who is waiting")]
     private static partial void LogRejected(ILogger logger, string client, string level, long rejected);
 
-    /// <summary>A request may wait in the queue for 3/4 of the time until its deadline. A write that was proposed just before its deadline could time out with
-    /// an unknown outcome.</summary>
+    /// <summary>A request may wait in the queue for 3/4 of the time until its deadline. Without this margin, a write could be proposed just before its
+    /// deadline, and then time out with an unknown outcome.</summary>
     private long MaxWaitMs(in ServiceCallContext call) => (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
 
     /// <summary>True if the caller may continue on its pool thread without queuing, because no other work is waiting for a thread.</summary>

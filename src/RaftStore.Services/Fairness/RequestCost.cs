@@ -23,7 +23,7 @@ internal static class RequestCost
     public static long Estimate(KvTransaction transaction, int bytes) =>
         Math.Max(1, transaction.Parts + ((long)transaction.Ranges * RangeSeats)) + (bytes / BytesPerSeat);
 
-    /// <summary>The additional cost that is known only after the write: the number of keys deleted or counted.</summary>
+    /// <summary>The part of a write's cost that is known only afterwards, based on how many keys the write deleted or counted.</summary>
     public static long Extra(in KvResult result)
     {
         long keys = result.Deleted;

@@ -15,7 +15,7 @@ internal static class HeldLocks
     /// <summary>The maximum number of claims listed per lock: the holder and ten waiters.</summary>
     private const int MaxClaims = 11;
 
-    /// <summary>The maximum number of locks, of leases and of leased keys that one request examines. With this limit, a scan takes only a few
+    /// <summary>The maximum number of locks, of leases and of leased keys that one request examines. The limit keeps a scan of the locks within a few
     /// milliseconds.</summary>
     private const int MaxExamined = 50_000;
 
@@ -44,7 +44,7 @@ internal static class HeldLocks
 
     /// <summary>Finds etcd's locks and elections. The keys of an etcd lock or election have the form <c>NAME/LEASE</c>, where <c>LEASE</c> is the key's lease
     /// id in hex.</summary>
-    /// <returns>The <c>NAME/</c> prefixes, as Latin-1 strings.</returns>
+    /// <returns>The key prefix (<c>NAME/</c>) of each lock or election, as a Latin-1 string.</returns>
     private static SortedSet<string> FindEtcdQueues(KvView view, out bool isCut)
     {
         SortedSet<string> queues = new(StringComparer.Ordinal);
@@ -60,7 +60,7 @@ internal static class HeldLocks
         return queues;
     }
 
-    /// <summary>The oldest key of the queue holds the lock.</summary>
+    /// <summary>Reads an etcd lock, whose holder is the oldest key under the lock's prefix.</summary>
     private static HeldLock? ReadEtcdLock(KvReader reader, byte[] queue)
     {
         RangeCursor keys = reader.Read(new RangeQuery(KeyRange.Prefix(queue)) { Order = RangeSortOrder.CreateRevision, KeysOnly = true, Limit = MaxClaims });

@@ -15,8 +15,8 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
 {
     internal const int MaxLargest = 20;
 
-    /// <summary>A scan's result is cached for this duration multiplied by the number of keys scanned. The result for a million keys is cached for one minute,
-    /// so scans use well below 1% of a core.</summary>
+    /// <summary>A scan's result is cached for this duration multiplied by the number of keys scanned. For example, a scan of a million keys is cached for one
+    /// minute, which keeps scanning well below 1% of a core.</summary>
     internal static readonly TimeSpan CachedPerKey = TimeSpan.FromMicroseconds(60);
 
     /// <summary>The maximum number of cached scan results, which is enough for a few open dashboards.</summary>

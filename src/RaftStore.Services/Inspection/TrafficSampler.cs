@@ -48,8 +48,8 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
     /// measurement window.</summary>
     internal const int MaxSamplesPerSecond = 2000;
 
-    /// <summary>The number of counters for keys, and for clients. With this many counters, the sampler finds every key or client that accounts for over 0.4% of
-    /// the accesses.</summary>
+    /// <summary>How many keys, and how many clients, the sampler counts at a time. With this many counters, the sampler finds every key or client that accounts
+    /// for over 0.4% of the accesses.</summary>
     internal const int Counters = 256;
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;
@@ -64,8 +64,8 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
         _current is { } window && Random.Shared.Next(window.Stride) == 0 && caller.Account != AuthAccount.ClusterNumber
             ? Observe(window, new SampledClient(caller.Name, caller.From)) : null;
 
-    /// <summary>Returns the last complete window, or the current window if none is complete yet. Each call starts sampling, or keeps sampling active for
-    /// longer.</summary>
+    /// <summary>Returns the last complete window, or the current window if none is complete yet. Calling this method turns sampling on, or postpones the time
+    /// at which sampling stops.</summary>
     public TrafficEstimate Read()
     {
         lock (_gate)

@@ -24,8 +24,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// entry.</summary>
     private const int TransactionOverheadBytes = 16 << 10;
 
-    /// <summary>How long a write waits for the latest rules version, in milliseconds. A new cluster raises its rules version just after its first
-    /// election.</summary>
+    /// <summary>How long a write waits for the cluster to upgrade its rules version, in milliseconds. A new cluster raises its rules version just after its
+    /// first election.</summary>
     private const int UpgradeTimeoutMs = 2000;
 
     private const int UpgradePollMs = 10;
@@ -180,15 +180,16 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             return ReadOutcome.Refused(refused);
         }
 
-        // Use a linearizable read: if the leader runs an older build, the write can return before this node has applied the new settings.
+        // Read the settings back with a linearizable read. If the leader runs an older build, the write can return before this node has applied the new
+        // settings.
         ReadOutcome after = await ReadAsync(call, default);
         return after.Problem is null
             ? after : ReadOutcome.Refused(
             new Problem(ProblemType.Timeout, "The settings are changed, but this node could not read them back in time. Ask for them again."));
     }
 
-    /// <summary>Raises the revision above any revision that another store could have issued, and compacts all history.</summary>
-    /// <param name="aboveRevision">The last known revision of the other store, which the clients used before this one.</param>
+    /// <summary>Raises the revision above any revision that the clients' previous store could have issued, and compacts all history.</summary>
+    /// <param name="aboveRevision">The last known revision of the store that the clients used before.</param>
     public async ValueTask<ChangeOutcome> BumpRevisionAsync(ServiceCallContext call, long aboveRevision)
     {
         ReadOutcome read = await ReadAsync(call, default);
@@ -202,8 +203,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             return new ChangeOutcome(default, OutcomeMapper.NotSupportedByAll);
         }
 
-        // Ignore the idempotency key: the new revision depends on the clock, so a retry would not match the original command. Raising the revision twice is
-        // harmless.
+        // Ignore the idempotency key: the new revision depends on the clock, so a retry would not match the original command. A retry may raise the revision a
+        // second time, which is harmless.
         call = call with { Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null };
         long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
         return RevisionBump.Above(Math.Max(aboveRevision, read.View.Revision), nowMs) is { } revision and <= RevisionBump.MaxRequested
@@ -211,8 +212,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             : new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, RevisionBump.TooHigh));
     }
 
-    /// <summary>Checks a value's length before the value is received. If the value exceeds this node's copy of the cluster's limit, the node catches up and
-    /// checks again, because the limit may have been raised.</summary>
+    /// <summary>Checks a value's length before the value is received. The cluster's size limit may have been raised recently, so this node catches up with the
+    /// leader before it rejects a value for exceeding that limit.</summary>
     /// <returns>Null if the value is not too long.</returns>
     public async ValueTask<Problem?> CheckValueAsync(long valueBytes)
     {
@@ -323,7 +324,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         ReadOnlyMemory<byte> guarded = call.Guard?.Around(command) ?? command;
         if (call.Audit is { } audit)
         {
-            // Run the permission check only to record the command's keys for the audit log.
+            // This call to IsAllowed enforces nothing: it only collects the command's keys for the audit log.
             KvCommand.IsAllowed(guarded.Span, audit.Telling(AccountPermissions.All, revision: 0));
         }
 

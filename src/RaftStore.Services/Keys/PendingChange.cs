@@ -8,7 +8,7 @@ using RaftStore.Services.Fairness;
 namespace RaftStore.Services.Keys;
 
 /// <summary>A write in progress. Await the write exactly once to get its <see cref="ChangeOutcome"/>.</summary>
-/// <param name="written">Completes with the replica's result.</param>
+/// <param name="written">The task that completes when the replica reports the write's outcome.</param>
 /// <param name="refused">The error if the write was rejected before it was proposed; otherwise null.</param>
 /// <param name="audit">The audit entry that records the revision, or null.</param>
 /// <param name="admission">The write's fair queuing ticket, which is held until the write completes.</param>
@@ -22,7 +22,7 @@ internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem?
     internal readonly struct Awaiter(ValueTaskAwaiter<WriteOutcome> written, Problem? refused, AuditEntry? audit, AdmissionTicket admission)
         : ICriticalNotifyCompletion
     {
-        /// <summary>True if there is an outcome.</summary>
+        /// <summary>True if the write has completed.</summary>
         public bool IsCompleted => written.IsCompleted;
 
         public ChangeOutcome GetResult()

@@ -44,7 +44,7 @@ internal readonly struct PendingRead
     {
         private readonly PendingRead _read = read;
 
-        /// <summary>True if there is an outcome.</summary>
+        /// <summary>True if the read has completed.</summary>
         public bool IsCompleted => _read._recent.IsCompleted;
 
         public ReadOutcome GetResult()

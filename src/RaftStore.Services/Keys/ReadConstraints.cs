@@ -12,7 +12,7 @@ namespace RaftStore.Services.Keys;
 /// <remarks>The default is a linearizable read of the latest revision.</remarks>
 internal readonly record struct ReadConstraints(bool IsStale, long MinRevision = 0, long? MaxStalenessMs = null, long? Revision = null, bool Continues = false)
 {
-    /// <summary>True if the caller reads keys. The caller must then dispose of the <see cref="ReadOutcome.Reader"/>.</summary>
+    /// <summary>True if the caller reads keys. A caller that reads keys must dispose of the <see cref="ReadOutcome.Reader"/>.</summary>
     public bool ReadsKeys { get; init; }
 
     /// <summary>True if an inspection endpoint issued the read. Inspection reads are excluded from traffic sampling.</summary>
@@ -21,14 +21,14 @@ internal readonly record struct ReadConstraints(bool IsStale, long MinRevision =
 
 /// <summary>The result of a read: the state to read from, or an error.</summary>
 /// <param name="View">The state to read from; null if the read is refused.</param>
-/// <param name="Problem">Why the read is refused; otherwise null.</param>
+/// <param name="Problem">The error if the read is refused; otherwise null.</param>
 internal readonly record struct ReadOutcome(KvView? View, Problem? Problem) : IDisposable
 {
     /// <summary>The value of <see cref="StalenessMs"/> if this node has not yet received a message from a leader.</summary>
     public const long UnknownAge = long.MaxValue;
 
-    /// <summary>An upper bound on a stale read's age, in milliseconds; -1 for a linearizable read. This property is set even if the read is refused as too
-    /// stale.</summary>
+    /// <summary>An upper bound on a stale read's age, in milliseconds; -1 for a linearizable read. The age is reported even if the read is refused because the
+    /// data is too old.</summary>
     public long StalenessMs { get; init; } = -1;
 
     /// <summary>The open reader for <see cref="View"/>. The reader is null unless the read succeeded and <see cref="ReadConstraints.ReadsKeys"/> was

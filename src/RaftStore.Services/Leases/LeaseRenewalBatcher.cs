@@ -5,8 +5,8 @@ using RaftStore.Services.Keys;
 namespace RaftStore.Services.Leases;
 
 /// <summary>Batches lease renewals. Renewals that arrive while one batch is in flight share the next log entry. If the waiting renewals do not fit into one
-/// entry, the connections take turns. A flood of renewals on one connection therefore cannot make other clients' leases expire.</summary>
-/// <param name="renewAsync">Renews these leases, at most <see cref="RenewLeasesCommand.MaxCount"/>, and returns one result part per lease.</param>
+/// entry, the connections take turns. Taking turns ensures that a flood of renewals on one connection cannot make other clients' leases expire.</summary>
+/// <param name="renewAsync">Renews a batch of at most <see cref="RenewLeasesCommand.MaxCount"/> leases. The result has one part for each lease.</param>
 internal sealed class LeaseRenewalBatcher(Func<long[], Task<ChangeOutcome>> renewAsync)
 {
     /// <summary>How long the next batch waits for the previous batch's result. Without this timeout, one lost batch would block all renewals until that batch's

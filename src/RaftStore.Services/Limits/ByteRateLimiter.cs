@@ -2,8 +2,8 @@ using System.Threading.RateLimiting;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>Limits bytes per second. The length of a request or response is not known in advance, so one acquisition may exceed the limit. Once the limit is
-/// exceeded, acquisitions fail until the excess has drained. To test whether the limit is exceeded, acquire 0 bytes.</summary>
+/// <summary>Limits bytes per second. The length of a request or response is not known in advance, so a single request or response may exceed the rate limit.
+/// Once the limit is exceeded, acquisitions fail until the excess has drained. To test whether the limit is exceeded, acquire 0 bytes.</summary>
 internal sealed class ByteRateLimiter(long bytesPerSecond) : RateLimiter
 {
     private readonly Lock _gate = new();

@@ -11,8 +11,8 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
     /// <summary>The token bucket is refilled this often, in milliseconds, so that a client is not blocked for a whole second.</summary>
     private const int PeriodMs = 100;
 
-    /// <summary>The rate limit for unauthenticated HTTP/2 streams. Even a rejected stream holds about 6 KiB of memory for 5 to 15 s if the client never
-    /// finishes it. At this rate limit, one address can tie up at most 45 MiB.</summary>
+    /// <summary>How many unauthenticated HTTP/2 streams one address may open per second. Even a rejected stream holds about 6 KiB of memory for 5 to 15 s if
+    /// the client never finishes it. With this rate limit, the unfinished streams of one address hold at most 45 MiB of memory.</summary>
     private const int UnauthenticatedStreamsPerSecond = 500;
 
     private readonly PartitionedRateLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));
@@ -121,7 +121,7 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
 }
 
 /// <summary>The key of a per-client limit: an account, or the address of an unauthenticated client.</summary>
-/// <param name="Account">The number of the account; 0 for none.</param>
+/// <param name="Account">The account's id; 0 for an unauthenticated client.</param>
 /// <param name="Address">The client's IP address; null if the client is identified by its account.</param>
 internal readonly record struct ClientId(long Account, IPAddress? Address)
 {

@@ -21,7 +21,7 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
 
     /// <summary>Rechecks <see cref="IsExceeded"/> on the newest state, in case keys were just deleted. If the store is full, makes it read-only.</summary>
     /// <returns>True if this node must reject the write. False if the write should be proposed, because it may fit in the quota or because the store is already
-    /// read-only. The state machine decides on each proposed write, because only the state machine can recognize a retry or evaluate a transaction.</returns>
+    /// read-only. A proposed write is accepted or rejected by the state machine, which alone can recognize a retry or evaluate a transaction.</returns>
     public async Task<bool> EnforceAsync(int moreBytes)
     {
         Replica replica = host.StartedReplica;

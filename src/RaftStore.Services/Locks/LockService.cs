@@ -17,8 +17,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
     private readonly LockWaiters _waiters = new(host);
 
-    /// <summary>Creates a claim (a place in the lock's queue) that ends only when its lease ends. A <see cref="LeaveLockCommand"/> cannot remove the claim,
-    /// because the claim's <c>Ticket</c> is 0. Neither a broken connection nor a delayed duplicate of the request can release the lock.</summary>
+    /// <summary>Creates a claim (a place in the lock's queue) that ends only when its lease ends. The claim is created without a ticket (<c>Ticket</c> is 0),
+    /// so no <see cref="LeaveLockCommand"/> can remove it. Neither a broken connection nor a delayed duplicate of the request can release the lock.</summary>
     /// <returns>The claim or an error. The claim's fencing token is 0 if it does not hold the lock yet.</returns>
     public async ValueTask<(LockClaim? Claim, Problem? Problem)> ClaimDetachedAsync(ServiceCallContext call, AcquireLockCommand request, bool waits)
     {
@@ -104,7 +104,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
                 return token > 0 ? (claim with { Token = token }, null) : await LeaveAsync(call, claim, end.Token);
             }
 
-            // The claim was lost, so rejoin the queue. A claim is lost when its lease expires, or when another request with the same owner leaves the queue.
+            // The caller has lost its claim (its place in the lock's queue), so join the queue again. A claim is lost when its lease expires, or when another
+            // request with the same owner leaves the queue.
         }
     }
 
@@ -150,8 +151,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     }
 
     /// <summary>Waits until a claim holds its lock, and renews the claim's lease meanwhile.</summary>
-    /// <returns>The token, or 0 on timeout or cancellation. Null if the lock request must be proposed again, to rejoin the queue or to take over a place shared
-    /// with another request.</returns>
+    /// <returns>The fencing token, or 0 on timeout or cancellation. Null if the lock request must be proposed again, because its claim was lost or may be
+    /// shared with another request.</returns>
     private async Task<long?> WaitAsync(ServiceCallContext call, LockClaim claim, long ttlMs, long endMs, CancellationToken end)
     {
         for (long renewMs = host.Clock.NowMs + (ttlMs / 3); !end.IsCancellationRequested && host.Clock.NowMs < endMs;)
@@ -174,8 +175,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
                 if (renewed.Problem is null && token > 0)
                 {
-                    // Requests with the same owner share one place in the lock's queue, so cancelling another such request could release the lock. Return null,
-                    // so that AcquireAsync proposes this request again and makes it the only one that can remove the claim.
+                    // Requests with the same owner share one place in the lock's queue, so cancelling another such request could release the lock. Returning
+                    // null makes AcquireAsync propose this request again. After the second proposal, no other request can remove the claim.
                     return claim.Owner.Length > 0 ? null : token;
                 }
 

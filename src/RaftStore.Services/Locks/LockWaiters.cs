@@ -58,7 +58,7 @@ internal sealed class LockWaiters(NodeHost host)
         }
     }
 
-    /// <returns>The revision at which the locks were checked; null if no requests are still waiting.</returns>
+    /// <returns>The store's current revision; null if no request is waiting for a lock any more.</returns>
     private long? Wake(ref LocksView? seen, bool endsAll)
     {
         lock (_gate)

@@ -25,8 +25,8 @@ internal sealed class MemberReachability(NodeHost host)
             : TooOld(found);
     }
 
-    /// <summary>Checks that a new member may replace an existing member. The old member must be down. The new node does not have to be running yet: it could
-    /// not join anyway while the old member still has the name. If a node responds at the new address, that node must be the new member.</summary>
+    /// <summary>Checks that a new member may replace an existing member. The old member must be down. The new node need not be running yet, because it cannot
+    /// join while the old member still uses its name. If a node responds at the new address, that node must be the new member.</summary>
     public async ValueTask<Problem?> CheckReplacementAsync(NewMember added, NodeId replaced)
     {
         Configuration members = host.StartedReplica.Status.Configuration;
@@ -70,9 +70,9 @@ internal sealed class MemberReachability(NodeHost host)
         _ => null,
     };
 
-    /// <summary>The error for an operator who adds a member whose name is taken. Returns null if the request comes from the joining node and not from an
-    /// operator. A node that joins under an existing member's name is usually that member, restarted. For a restarted member, an error about the address is
-    /// more useful than one about the name.</summary>
+    /// <summary>The error for an operator who adds a member whose name is taken. Returns null for a node's own join request. A node that joins under an
+    /// existing member's name is usually that member, restarted. A restarted member is better served by an error about its address than by a "name is taken"
+    /// error.</summary>
     private Problem? NameTaken(NewMember added) => added.Instance == 0 && host.StartedReplica.Status.Configuration.Members.FirstOrDefault(
         member => string.Equals(member.Name, added.Name, StringComparison.Ordinal)) is { } present
         ? new Problem(ProblemType.MemberConflict,

@@ -46,7 +46,7 @@ internal readonly record struct MemberChangeOutcome(AdminOutcome Outcome, Config
 /// <summary>Adds, moves, removes, promotes and repairs members, and transfers leadership, for every API. The node must be bootstrapped.</summary>
 internal sealed class MemberService(NodeHost host, Authorizer permissions, ServerSettings settings)
 {
-    /// <summary>How long a request waits for a repair before it returns the progress instead. The value is well below a client's timeout.</summary>
+    /// <summary>How long a request waits for a repair before it returns the progress instead. The wait is much shorter than a client's timeout.</summary>
     private const int RepairWaitMs = 2000;
 
     private readonly MemberReachability _reachability = new(host);
@@ -75,7 +75,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
 
     /// <summary>Adds a member as a learner.</summary>
     /// <param name="replaces">The voter to replace, or none.</param>
-    /// <param name="force">True to add the member even if it does not respond, or a different node responds at its address.</param>
+    /// <param name="force">True to add the member even if it does not respond, or if a different node responds at its address.</param>
     public ValueTask<MemberChangeOutcome> AddAsync(ServiceCallContext call, NewMember added, NodeId replaces, bool force)
     {
         Configuration members = Members;
@@ -98,11 +98,12 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
 
     /// <summary>Handles a node's own request to join. First removes any dead read replica with the same name or address. Removing a read replica needs no
     /// operator, because read replicas take no part in elections or commits.</summary>
-    /// <param name="rejoins">True to let the joining node replace a voter or a learner; see <see cref="RejoinAsync"/>. A read replica can be replaced
-    /// regardless of this parameter.</param>
+    /// <param name="rejoins">True to let the joining node replace a voter or a learner; see <see cref="RejoinAsync"/>. A joining node may replace a dead read
+    /// replica even if this parameter is false.</param>
     public async ValueTask<MemberChangeOutcome> JoinAsync(ServiceCallContext call, NewMember added, bool rejoins, bool force)
     {
-        // Only a read replica may take over a read replica's name. Without this rule, a replica that rejoined without --read-replica would become a voter.
+        // Only a read replica may take over a read replica's name. If any node could take the name, a read replica that rejoined without --read-replica would
+        // become a voter.
         foreach (Member lost in Members.Learners.Where(learner => learner is { IsReadReplica: true, Instance: not 0 } && learner.Instance != added.Instance
             && (learner.Name == added.Name ? added.IsReadReplica : learner.PeerAddress == added.Peer)))
         {
@@ -153,11 +154,11 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     public ValueTask<MemberChangeOutcome> PromoteAsync(ServiceCallContext call, NodeId id) => ChangeAsync(call, new LearnerPromotion(id));
 
     /// <summary>Repairs a quarantined member's state. A long repair continues in the background after this method returns.</summary>
-    /// <param name="trusts">True to accept the member's current state as correct. The state cannot be accepted if a majority of the members has a different
-    /// state.</param>
+    /// <param name="trusts">True to accept the member's current state as correct. The member's state cannot be accepted as correct if a majority of the members
+    /// has a different state.</param>
     public async ValueTask<MemberChangeOutcome> RepairAsync(ServiceCallContext call, NodeId id, bool trusts)
     {
-        // Use the local auth rules, because this node may be quarantined and unable to catch up with the leader.
+        // Check permissions against this node's local state, because a quarantined node may be unable to catch up with the leader.
         if (permissions.Check(call) is { } forbidden)
         {
             return new MemberChangeOutcome(default, Members, forbidden);
@@ -189,8 +190,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     }
 
     /// <summary>True if the request repeats an earlier successful request. A repeated request returns the existing member. A join request counts as a repeat if
-    /// the node is already a member, because it joined before a restart or an operator added it. An operator may repeat a replace request until the replacement
-    /// has started.</summary>
+    /// the node is already a member, because it joined before a restart or an operator added it. An operator may repeat a request to replace a member until the
+    /// new node has started.</summary>
     private static bool Repeats(NewMember added, Member? present, Configuration members, NodeId replaces)
     {
         if (present is null)
@@ -204,8 +205,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     }
 
     /// <summary>Removes the zone and the leader priority from a change if the cluster's rules version is below 5. Each member publishes its own zone and
-    /// priority once the cluster reaches version 5. Returns null if a read replica is added below version 5, because an older leader would add it as an
-    /// ordinary learner.</summary>
+    /// priority once the cluster reaches rules version 5. Before rules version 5, this method returns null for a change that adds a read replica. An older
+    /// leader would add a read replica as an ordinary learner.</summary>
     private MembershipChange? ForActiveRules(MembershipChange change) => change switch
     {
         _ when !change.HasPlacement || Replica.View?.Rules >= RulesVersion.V5 => change,
@@ -238,8 +239,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             return new MemberChangeOutcome(outcome, Members, failed);
         }
 
-        // The leader has applied the change. A linearizable read ensures that this node has also applied the change. A leader that removed itself skips the
-        // linearizable read, because it has already applied the change and can no longer confirm reads.
+        // So far, only the leader is known to have applied the membership change. A linearizable read ensures that this node has applied the change too. A
+        // leader that removed itself skips the linearizable read, because it has already applied the change and can no longer confirm reads.
         bool isShown = change is MemberRemoval && Replica.Status.AppliedConfiguration.WasRemoved(outcome.Member);
         Problem? unread = isShown || await Replica.ConfirmReadAsync(DeadlineOf(call)) == RefusalReason.None
             ? null

@@ -14,7 +14,7 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions, Serv
     /// <returns>The rules versions before and after, or the error. The old and new versions are equal if no upgrade was needed.</returns>
     public async ValueTask<(RulesVersion Previous, RulesVersion Current, Problem? Problem)> FinalizeAsync(ServiceCallContext call)
     {
-        // The permission check makes this node catch up with the leader, so the code below sees the current members and rules version.
+        // CheckNewestAsync also waits for this node to catch up with the leader, so the members and the rules version are then up to date.
         long deadlineMs = Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
         if (await permissions.CheckNewestAsync(call, deadlineMs) is { } refused)
         {

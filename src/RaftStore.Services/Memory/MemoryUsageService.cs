@@ -8,7 +8,8 @@ namespace RaftStore.Services.Memory;
 /// uncollected garbage.</summary>
 /// <param name="ResidentBytes">The whole process.</param>
 /// <param name="LimitBytes">The node's memory budget.</param>
-/// <param name="Parts">By name: <c>state</c>, <c>history</c>, <c>reclaimable</c>, <c>log</c>, <c>requests</c>, <c>responses</c>, <c>watches</c>.</param>
+/// <param name="Parts">The memory used by each of these parts: <c>state</c>, <c>history</c>, <c>reclaimable</c>, <c>log</c>, <c>requests</c>, <c>responses</c>,
+/// <c>watches</c>.</param>
 internal sealed record MemoryUsage(long ResidentBytes, long LimitBytes, (string Name, long Bytes)[] Parts);
 
 /// <summary>Measures the node's memory for the status and the metrics.</summary>

@@ -95,8 +95,8 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <summary>Counters for metrics. Needs <see cref="IsStarted"/>.</summary>
     public NodeCounters Counters => host.StartedReplica.Counters;
 
-    /// <summary>The latest applied state; null before the node starts and while a snapshot loads. This view checks no permissions, so use it only for
-    /// revisions, sizes and hashes.</summary>
+    /// <summary>The latest applied state; null before the node starts and while a snapshot loads. Reading this view bypasses permission checks, so use it only
+    /// to get revisions, sizes and hashes.</summary>
     public KvView? View => host.Replica?.View;
 
     /// <summary>Waits until this node has applied everything that the cluster has committed. Needs <see cref="IsStarted"/>.</summary>

@@ -28,7 +28,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     /// <summary>The number of watches in the group.</summary>
     public int Members { get; private set; }
 
-    /// <summary>How many unread bytes <see cref="Trim"/> can discard: everything above <see cref="GuaranteedBytes"/>.</summary>
+    /// <summary>The number of unread bytes in excess of <see cref="GuaranteedBytes"/>, which <see cref="Trim"/> may discard.</summary>
     public long ExcessBytes => Math.Max(0, Volatile.Read(ref _unreadBytes) - GuaranteedBytes);
 
     /// <summary>Counts a new watch.</summary>

@@ -7,7 +7,7 @@ namespace RaftStore.Services.Watches;
 /// <summary>The reason why a node's watches receive no changes.</summary>
 internal enum WatchStallReason
 {
-    /// <summary>The watches are not stalled.</summary>
+    /// <summary>The node's watches receive changes normally.</summary>
     None,
 
     /// <summary>The node has no leader.</summary>
@@ -29,8 +29,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     public const int RetryMs = 100;
 
     /// <summary>To batch changes, the hub pauses after notifying watches. The pause is one millisecond for every <c>WatchesPerMs</c> watches that were
-    /// notified. Notifying a watch takes about 20 µs, however many changes it receives. The hub pauses 200 µs for each notified watch, so notifications use at
-    /// most about 10% of one core.</summary>
+    /// notified. Notifying a watch takes about 20 µs, however many changes it receives. The pause of 200 µs per watch keeps the cost of notifications to about
+    /// 10% of one core at most.</summary>
     private const int WatchesPerMs = 5;
 
     /// <summary>The longest time for which the hub batches changes, in milliseconds.</summary>
@@ -52,7 +52,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private readonly Dictionary<WatchGroup, WatchMessage?> _open = [];
     private readonly HashSet<WatchGroup> _told = [];
 
-    /// <summary>The watch groups with more unread bytes than a group is always allowed to keep. The groups are listed in the order in which they fell
+    /// <summary>The watch groups whose unread messages exceed the guaranteed buffer size of a group. The groups are listed in the order in which they fell
     /// behind.</summary>
     private readonly OrderedDictionary<WatchGroup, bool> _backlogged = [];
 
@@ -79,7 +79,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// leader.</summary>
     public WatchStallReason Stall => _stall;
 
-    /// <summary>How many of the hub's periodic checks have found the watches stalled.</summary>
+    /// <summary>The number of periodic checks in which the hub found that the watches were stalled.</summary>
     public int Stalls => _stalls;
 
     /// <summary>The revision up to which all changes have been dispatched to the groups.</summary>
@@ -216,8 +216,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     {
         if (_seen + 1 < reader.FirstChange)
         {
-            // This node has loaded a snapshot, so the earlier history is gone. Restart the watch groups first, and only then advance _seen. In the opposite
-            // order, a watch could wrongly conclude that the lost revisions had no changes.
+            // This node has loaded a snapshot, so the earlier history is gone. Restart the watch groups before advancing _seen. If _seen advanced first, a
+            // watch could wrongly conclude that the skipped revisions had no changes.
             _index.ForEach(group => group.Restart(reader.FirstChange - 1));
             Volatile.Write(ref _seen, reader.FirstChange - 1);
         }
@@ -316,8 +316,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         }
     }
 
-    /// <summary>Discards unread messages until a quarter of the backlog's memory limit is free. The groups that fell behind first lose their messages
-    /// first.</summary>
+    /// <summary>Discards unread messages until a quarter of the backlog's memory limit is free. Discarding starts with the group that fell behind
+    /// earliest.</summary>
     private void TrimBacklogs()
     {
         WatchGroup[] groups = [.. _backlogged.Keys];

@@ -69,8 +69,8 @@ internal sealed class WatchIndex
         }
     }
 
-    /// <summary>Splits a tree into the groups that sort before a query and those that sort after it. A group whose query equals the given one is in neither of
-    /// the resulting trees.</summary>
+    /// <summary>Splits a tree into the groups that sort before a query and those that sort after it. The group that has exactly the given query is left out of
+    /// both trees.</summary>
     private static (IntervalNode? Before, IntervalNode? After) Split(IntervalNode? node, WatchQuery query)
     {
         int order = node is null ? 0 : WatchQuery.Compare(query, node.Query);

@@ -57,7 +57,7 @@ internal sealed class WatchStream : IDisposable
         _handled = after;
     }
 
-    /// <summary>The fair queuing that this watch goes through when it reads from history.</summary>
+    /// <summary>The fair queuing service that schedules this watch's reads from history.</summary>
     public required FairQueuing Fairness { private get; init; }
 
     /// <summary>The watch's key range and filters.</summary>
@@ -69,12 +69,12 @@ internal sealed class WatchStream : IDisposable
     /// <summary>The memory limit for one read from history, in bytes. A read may exceed the limit if a single revision is larger than the limit.</summary>
     public long PieceBytes { get; set; } = WatchHistory.PieceBytes;
 
-    /// <summary>Watches with the same owner count as one consumer of the memory budget. If the owner is null, the watch counts as a consumer by
-    /// itself.</summary>
+    /// <summary>Watches with the same <c>MemoryOwner</c> count as one consumer of the memory budget. If <c>MemoryOwner</c> is null, the memory budget treats
+    /// this watch as a separate consumer.</summary>
     public object? MemoryOwner { get; set; }
 
-    /// <summary>The first revision at which a replacement watch can start. This property is set only if the watch ended because its next changes were compacted
-    /// or too large for the memory budget. In all other cases the value is 0.</summary>
+    /// <summary>The first revision at which the client can start a new watch after this one has ended. The value is 0 unless the watch ended because its next
+    /// changes were compacted or too large for the memory budget.</summary>
     public long ResumeAt { get; private set; }
 
     /// <summary>Whether the watch counts as stalled when the node has no leader. If false, the watch keeps waiting for changes even without a leader, as etcd's
@@ -123,7 +123,7 @@ internal sealed class WatchStream : IDisposable
                 using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Signal, this);
                 await Volatile.Read(ref _woken).Task;
 
-                // Replace the signal before the next read, so that any event after that read completes the new signal.
+                // Create a new wake-up signal before reading again, so that no event after the read is missed.
                 Interlocked.Exchange(ref _woken, NewSignal());
             }
 
@@ -139,7 +139,7 @@ internal sealed class WatchStream : IDisposable
         Signal(this);
     }
 
-    /// <summary>Cancels the current wait and all later waits. Callers can use this method instead of a linked cancellation token. Thread-safe.</summary>
+    /// <summary>Cancels the current wait and all later waits. This method saves callers from creating a linked cancellation token. Thread-safe.</summary>
     public void Cancel()
     {
         Interlocked.Exchange(ref _isCancelled, true);
@@ -163,8 +163,8 @@ internal sealed class WatchStream : IDisposable
         _watchPermit.Dispose();
     }
 
-    /// <summary>How far the store's revision is ahead of its applied index. An ordinary log entry adds at most one revision, so only a revision bump can
-    /// increase this difference.</summary>
+    /// <summary>The store's revision minus its applied log index. An ordinary log entry adds at most one revision, so only a revision bump can make the
+    /// revision grow faster than the log index.</summary>
     private static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -181,7 +181,7 @@ internal sealed class WatchStream : IDisposable
     {
         neededBytes = 0;
 
-        // Read the hub's revision first, and the group's messages second. A message published between the two reads is not missed: either TryRead returns the
+        // Read the hub's revision before reading the group's messages. A message that is published in the meantime is not missed: either TryRead returns the
         // message, or the message wakes this watch.
         retryMs = _isInFuture ? FutureCheckIntervalMs : int.MaxValue;
         long seen = _hub.Seen;
@@ -191,8 +191,8 @@ internal sealed class WatchStream : IDisposable
             _isInFuture = false;
             if (RevisionLead(latest) > _revisionLeadAtStart && Revision < latest.WatchableRevision - 1)
             {
-                // The store's revision was raised past the watch's start revision. The client got its start revision from another store, whose data is being
-                // imported into this one.
+                // The store's revision was raised past the watch's start revision. The client's start revision comes from another store, whose data is being
+                // imported into this cluster.
                 into.Clear();
                 ResumeAt = latest.WatchableRevision;
                 return true;
@@ -208,7 +208,7 @@ internal sealed class WatchStream : IDisposable
             return into.Count > 0;
         }
 
-        // Skip ahead over revisions with no changes for this watch. Reading such revisions from history would fail if they were already compacted.
+        // Skip ahead over revisions with no changes for this watch. Without this skip, the watch could fail on a compacted revision that has no changes for it.
         Revision = Math.Max(Revision, Volatile.Read(ref _quietUpTo));
         Replica replica = _host.StartedReplica;
         using KvReader? reader = replica.OpenReader();
@@ -264,7 +264,8 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>Checks the caller's permissions again if the rules have changed.</summary>
-    /// <param name="view">The state to check against, which must include the changes being returned; null if the node has no loaded state.</param>
+    /// <param name="view">The state that holds the permissions; null if the node has no loaded state. The state must be at least as new as the changes that the
+    /// watch is about to return.</param>
     private void CheckRights(KvView? view)
     {
         if (_caller.HasExpired)

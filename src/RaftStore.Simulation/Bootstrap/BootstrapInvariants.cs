@@ -7,8 +7,8 @@ namespace RaftStore.Simulation.Bootstrap;
 /// <summary>Invariants of bootstrap by discovery. The machines know only a DNS name and the number of initial members.</summary>
 internal sealed class BootstrapInvariants(SimulatedWorld world)
 {
-    /// <summary>The minimum time for which a node remembers an unresponsive peer, in microseconds. This constant is only half of the product's timeout, because
-    /// a simulated machine's clock may run fast.</summary>
+    /// <summary>The minimum time for which a node remembers an unresponsive peer, in microseconds. The simulator assumes only half of the product's timeout for
+    /// forgetting a peer, because a simulated machine's clock may run fast.</summary>
     private const long RememberedUs = PeerDiscovery.ForgottenAfterMs * 1000 / 2;
 
     private readonly SortedDictionary<string, NodeIdentity> _durable = new(StringComparer.Ordinal);
@@ -57,7 +57,7 @@ internal sealed class BootstrapInvariants(SimulatedWorld world)
         }
     }
 
-    /// <summary>Whether a majority of the cluster's initial members ever recorded on disk that the cluster is formed.</summary>
+    /// <summary>True if a majority of the initial members has, at some point, durably recorded that the bootstrap is complete.</summary>
     public bool HasMajority(ClusterId cluster) => _formed.TryGetValue(cluster.Value, out BootstrappedCluster? founded) && founded.HasMajority;
 
     private void CheckList(BootstrappingNode node, NodeIdentity identity)

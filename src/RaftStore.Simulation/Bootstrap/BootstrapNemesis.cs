@@ -12,7 +12,7 @@ internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap 
     /// <summary>The approximate duration of a bootstrap step, in microseconds.</summary>
     private const long MaxSoonUs = 30_000;
 
-    /// <summary>The approximate number of disk operations in one machine's bootstrap. A power cut is scheduled within this many operations.</summary>
+    /// <summary>The approximate number of disk operations in one machine's bootstrap. An injected power cut strikes within this many disk operations.</summary>
     private const int MaxOperations = 30;
 
     /// <summary>The smallest cluster that keeps its quorum if one initial member confirms the bootstrap and then loses its disk.</summary>

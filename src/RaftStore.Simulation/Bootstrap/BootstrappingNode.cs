@@ -20,7 +20,8 @@ internal sealed class BootstrappingNode
     /// <summary>The timeout for one node's response, in microseconds.</summary>
     private const long ResponseTimeoutUs = 2_000_000;
 
-    /// <summary>The time between status exchanges with an initial member, in microseconds. A changed status is sent within <c>MaxChangedUs</c>.</summary>
+    /// <summary>The time between status exchanges with an initial member, in microseconds. When this machine's bootstrap status changes, the new status is sent
+    /// within <c>MaxChangedUs</c>.</summary>
     private const long ExchangeUs = 250_000;
     private const long MaxChangedUs = 5_000;
 

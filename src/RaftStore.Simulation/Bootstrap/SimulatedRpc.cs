@@ -24,7 +24,7 @@ internal sealed class SimulatedRpc
     /// <summary>Creates the network.</summary>
     /// <param name="world">The simulated world.</param>
     /// <param name="serve">Handles a request on a machine. The callback receives the calling node, its <c>Incarnation</c>, the target machine and the request.
-    /// Returns null for no response.</param>
+    /// The callback returns null if the machine does not respond.</param>
     public SimulatedRpc(SimulatedWorld world, Func<BootstrappingNode, int, SimulatedMachine, byte[], byte[]?> serve)
     {
         _world = world;
@@ -78,7 +78,7 @@ internal sealed class SimulatedRpc
         return new PeerFrame(frame, []);
     }
 
-    // Retransmits as long as the caller waits for the response.
+    // Sends the request repeatedly, for as long as the caller waits for the response.
     private void Send(NodeId from, NodeId to, uint number, byte[] request)
     {
         if (_open.ContainsKey(number))

@@ -14,7 +14,8 @@ internal sealed class BackupInvariants(SimulatedWorld world, Workload workload, 
 
     /// <summary>Called when a backup stream was completed.</summary>
     /// <param name="named">The state that the node captured for this backup.</param>
-    /// <param name="begun">The minimum revision of the backup: the highest one known before the request, or 0 if a stale backup is allowed.</param>
+    /// <param name="begun">The highest revision that was known before the backup was requested. The backup must include this revision. The value is 0 if a
+    /// stale backup is allowed.</param>
     public void Check(byte[] stream, KvView named, long begun)
     {
         SimulatedDisk disk = DiskWith(stream);

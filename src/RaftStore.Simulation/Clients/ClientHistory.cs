@@ -25,7 +25,7 @@ internal sealed class ClientHistory(SimulatedWorld world)
 
     /// <summary>Records a completed read.</summary>
     /// <param name="atRevision">The revision that was read; -1 for the newest.</param>
-    /// <param name="newest">The newest revision when the read completed; -1 if a stale read was allowed.</param>
+    /// <param name="newest">The store's latest revision when the read completed; -1 if the read was allowed to return stale data.</param>
     public void Read(int client, long sentAt, string key, KvItem? item, long atRevision, long newest) => _operations.Add(new Operation
     {
         Client = client,

@@ -82,7 +82,8 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
                 client.Lease = 0;
                 break;
             case "lock":
-                // A client that is queued behind the lock's holder does not track its place in the queue. The client leaves the queue when its lease ends.
+                // A client that is queued behind the lock's holder does not track its place in the queue. A queued client leaves the lock's queue when its
+                // lease ends.
                 client.Token = result.Version;
                 world.Coverage.Hit(result.Version == 0 ? "lock's queue joined" : "lock taken");
                 break;
@@ -130,7 +131,8 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
         return Request("transaction", new KvTransaction([KvCompare.Of(key, KvCompareTarget.Exists, KvCompareOperator.Equal, 0)], ifAbsent, ifPresent).Encode());
     }
 
-    // The put in the nested transaction is refused if the client has no live lease. If the nested put is refused, the outer put must not be applied either.
+    // The put in the nested transaction is refused if the client has no live lease. If the nested transaction's put is refused, the outer transaction's put
+    // must not be applied either.
     private SimulatedRequest DrawNested(byte[] key, long lease)
     {
         KvOperations ifOften = new();

@@ -5,8 +5,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Generates requests that set and remove nested quotas, and writes that compete for their space. The model checks the responses and the usage. No
-/// other workload uses this workload's keys.</summary>
+/// <summary>Generates requests that set and remove nested quotas, and writes that compete for their space. The responses and the quota usage are checked
+/// against the reference model. No other workload uses this workload's keys.</summary>
 internal sealed class QuotaWorkload(ulong seed)
 {
     private const int MaxValueBytes = 60;

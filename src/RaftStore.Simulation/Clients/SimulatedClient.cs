@@ -33,7 +33,7 @@ internal sealed class SimulatedClient
         _number = number;
     }
 
-    /// <summary>Set when only the last write and the last read remain.</summary>
+    /// <summary>True at the end of a run, when the client has only its final write and read left to do.</summary>
     public bool IsFinishing { get; set; }
 
     /// <summary>True once the client's last write and last read have completed.</summary>
@@ -81,7 +81,7 @@ internal sealed class SimulatedClient
         _machine = _workload.DrawMachine();
         if (!_machine.IsUp)
         {
-            // The drawn machine is down, so nothing was sent. The client retries soon.
+            // The randomly chosen machine is down, so nothing was sent. The client retries soon.
             _world.Events.After(_workload.DrawRetryUs(), Send);
             return;
         }
@@ -216,8 +216,8 @@ internal sealed class SimulatedClient
         }
         else if (result.Status == KvStatus.ConditionFailed)
         {
-            // When a condition fails, the item is returned without its value. If the key exists, only the linearizability check verifies that the condition
-            // should have failed.
+            // When a condition fails, the item is returned without its value. If the key exists, the failed condition is verified only later, by the
+            // linearizability check.
             if (result.Previous is null)
             {
                 NoteRead(request.Key!, null, result.Revision);

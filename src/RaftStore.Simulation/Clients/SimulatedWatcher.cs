@@ -8,12 +8,12 @@ namespace RaftStore.Simulation.Clients;
 
 /// <summary>A watch that lasts the whole run, pauses, and moves between machines. The changes that the watcher receives must equal the model's
 /// changes.</summary>
-/// <remarks>A watcher schedules no simulation events, because each new event would draw a random number and so reorder the other events. Adding a watcher does
-/// not change the run that a seed produces.</remarks>
+/// <remarks>A watcher schedules no simulation events, because each new event would draw a random number and so reorder the other events. A seed produces the
+/// same run with or without watchers.</remarks>
 internal sealed class SimulatedWatcher
 {
-    /// <summary>How long the watcher waits for a silent machine before it moves to another. The timeout is long enough that a watcher sometimes stays with a
-    /// machine across a restart.</summary>
+    /// <summary>How long the watcher waits for a silent machine before it moves to another. The timeout is long enough that a watcher sometimes keeps waiting
+    /// while its machine restarts.</summary>
     private const long TimeoutUs = 1_000_000;
 
     private static readonly string[] Prefixes = ["", "key", "key3", "own"];
@@ -46,8 +46,7 @@ internal sealed class SimulatedWatcher
         long nowUs = _world.Events.NowUs;
         if (machine.Replica!.View is null && _random.OneIn(2))
         {
-            // Move to this machine because it is loading a snapshot. If the watcher always moved at random, it would rarely meet a node that is loading a
-            // snapshot.
+            // Move the watcher to a machine that is loading a snapshot. Random moves alone would rarely test a watch during a snapshot load.
             (_machine, _last) = (machine, (machine, machine.Incarnation, machine.Replica.Snapshots.Installed));
         }
 
@@ -74,7 +73,7 @@ internal sealed class SimulatedWatcher
     private static string Describe(IEnumerable<WatchedChange> changes) => string.Join(", ", changes.Select(
         change => $"{Encoding.ASCII.GetString(change.Item.Key.Span)}@{change.Item.ModRevision} v{change.Previous?.Version ?? 0} to v{change.Item.Version}"));
 
-    // Reads changes as the server's WatchStream does. The next changes may not exist yet, may be compacted, or may be available.
+    // Reads changes as the server's WatchStream does. The machine may be behind the watcher, or may already have compacted the changes that the watcher needs.
     private void Read(SimulatedMachine machine, KvView view)
     {
         if (_revision >= view.Revision)

@@ -222,7 +222,7 @@ internal sealed class Workload
 
     public SimulatedRequest LastRead() => SimulatedRequest.Read(KeyName(_random.Below(MaxKeys)));
 
-    /// <summary>Every watcher reads its remaining changes. Call this method only after the cluster has converged.</summary>
+    /// <summary>Makes every watcher read its remaining changes. Call this method only after the cluster has converged.</summary>
     public void FinishWatches() => Array.ForEach(_watchers, watcher => watcher.Finish(_world.Present[0]));
 
     /// <summary>Checks the responses that clients received.</summary>

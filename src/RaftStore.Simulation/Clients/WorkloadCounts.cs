@@ -6,7 +6,7 @@ public sealed class WorkloadCounts
     /// <summary>Writes that returned a result.</summary>
     public int WritesApplied { get; internal set; }
 
-    /// <summary>Writes that were certainly not applied.</summary>
+    /// <summary>The number of writes that are known not to have been applied.</summary>
     public int WritesNotApplied { get; internal set; }
 
     /// <summary>Writes with an unknown outcome.</summary>

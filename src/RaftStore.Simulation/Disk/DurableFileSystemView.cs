@@ -13,7 +13,7 @@ internal sealed class DurableFileSystemView(SimulatedDirectory root) : IFileSyst
     /// <summary>The file's content; null if there is no such file.</summary>
     public DurableFileImage? ImageOf(string path) => (root.Find(path, durable: true) as SimulatedFile)?.DurableFileImage;
 
-    /// <summary>Whether the file still has the same content; see <see cref="SimulatedFile.IsUnchanged"/>.</summary>
+    /// <summary>True if the file's durable content still matches the given image; see <see cref="SimulatedFile.IsUnchanged"/>.</summary>
     public bool IsUnchanged(string path, in DurableFileImage image, long bytes) => root.Find(path, durable: true) is SimulatedFile file
         && file.IsUnchanged(image, bytes);
 

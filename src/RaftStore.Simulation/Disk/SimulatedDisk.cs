@@ -8,8 +8,8 @@ public sealed class SimulatedPowerCutException : Exception
 {
 }
 
-/// <summary>A machine's disk in two versions: the visible state and the durable state. <see cref="IFile.DataSync"/> makes data durable,
-/// <see cref="IFileSystem.SyncDirectory"/> makes names durable. At a power cut, each unsynced sector and each unsynced name change randomly survives or is
+/// <summary>A machine's disk in two versions: the visible state and the durable state. <see cref="IFile.DataSync"/> makes a file's data durable, and
+/// <see cref="IFileSystem.SyncDirectory"/> makes file names durable. At a power cut, each unsynced sector and each unsynced name change randomly survives or is
 /// lost. A sector of 512 bytes is atomic. A failed sync behaves as on Linux: see <see cref="SimulatedFile.FailSync"/> and
 /// <see cref="SyncDirectory"/>.</summary>
 public sealed class SimulatedDisk : IFileSystem
@@ -70,7 +70,8 @@ public sealed class SimulatedDisk : IFileSystem
         _errno = errno;
     }
 
-    /// <summary>Cuts the power. Each unsynced sector and name survives or is lost, open files are closed, and planned failures are cancelled.</summary>
+    /// <summary>Cuts the power. Each unsynced sector and name change randomly survives or is lost. Open files are closed, and scheduled failures are
+    /// cancelled.</summary>
     public void PowerCut()
     {
         DurableVersion++;
@@ -126,7 +127,7 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>True once the file system fails every operation. A failed file system must be remounted, which ends the node's process.</summary>
     public bool HasGivenUp { get; private set; }
 
-    /// <summary>A number that changes whenever the durable image's contents may have changed.</summary>
+    /// <summary>A number that changes whenever the disk's durable data may have changed.</summary>
     public long DurableVersion { get; private set; }
 
     /// <summary>The process ends, but the machine keeps running: nothing is lost, and open files are closed. If the file system has failed, it is

@@ -35,9 +35,8 @@ internal sealed class SimulatedFile
     /// <summary>The durable image's current contents, for a later comparison.</summary>
     public DurableFileImage DurableFileImage => new((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
-    /// <summary>Whether the first <c>bytes</c> bytes of the durable file still equal the given image. If <c>bytes</c> exceeds the image's length, the method
-    /// also checks that the file's length is unchanged. Durable sectors are never changed in place, so sectors with the same reference need no
-    /// comparison.</summary>
+    /// <summary>Whether the first <c>bytes</c> bytes of the durable file still equal the given image. If the compared range extends past the end of the image,
+    /// the file's length must also be unchanged. Durable sectors are never changed in place, so sectors with the same reference need no comparison.</summary>
     public bool IsUnchanged(in DurableFileImage image, long bytes)
     {
         if (bytes > image.LengthBytes && DurableLengthBytes != image.LengthBytes)

@@ -11,7 +11,8 @@ internal sealed class SimulatedHandle(SimulatedDisk disk, string path, Simulated
     {
         disk.CheckSpace("pwrite", path, offsetBytes + source.Length - file.LengthBytes);
 
-        // Write before calling disk.Operation, which may cut the power. If the power is cut during this write, a random part of the data should survive.
+        // Write the data first, because disk.Operation may simulate a power cut. If the power is cut during this write, a random part of the data should
+        // survive.
         file.Write(offsetBytes, source);
         disk.Operation("pwrite", path, offsetBytes);
     }

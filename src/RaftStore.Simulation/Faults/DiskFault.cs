@@ -20,8 +20,8 @@ internal sealed class DiskFault
     private readonly RandomStream _random;
 
     // The durable state of each machine when its disk was damaged, by machine number. A machine must not restart with less data than it had before the damage.
-    // The one exception is a power cut that loses the stored position up to which the log is durable. Without the stored position, damage to the last records
-    // looks like an interrupted write.
+    // A damaged log may lose data only if a power cut also loses the record of how far the log is durable. Startup then cannot tell damage at the end of the
+    // log from an interrupted write.
     private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
 
     public DiskFault(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
@@ -121,15 +121,15 @@ internal sealed class DiskFault
         }
         catch (LostEntriesException exception) when (machine.IsDamaged)
         {
-            // After a power cut, the node mistook the damaged end of its log for an interrupted write, and started anyway. The node detected the lost entries
-            // when a heartbeat's commit index was beyond the end of its durable log.
+            // After a power cut, the node mistook the damaged end of its log for an interrupted write, and started anyway. The node noticed the loss later,
+            // when a heartbeat carried a commit index beyond the end of the node's durable log.
             Replace(machine, exception);
             _world.Coverage.Hit("lost entries noticed, node replaced");
             return false;
         }
     }
 
-    // The files must not be repaired by hand. An operator inserts an empty disk, and the machine joins again.
+    // A damaged data directory must not be repaired by hand. An operator inserts an empty disk, and the machine joins again.
     private void Replace(SimulatedMachine machine, Exception exception)
     {
         machine.Kill($"exit code 3: {exception.Message}");

@@ -8,7 +8,7 @@ using RaftStore.Simulation.Time;
 namespace RaftStore.Simulation.Faults;
 
 /// <summary>Makes one machine believe that its state is corrupt, and then requests a repair. Every state hash that the machine receives is replaced by the same
-/// false hash. The machine's state stays correct, so all invariants still apply.</summary>
+/// false hash. The fault does not change the machine's actual state, so all invariants still apply.</summary>
 internal sealed class HashFault
 {
     private readonly SimulatedWorld _world;

@@ -7,7 +7,7 @@ using RaftStore.Simulation.Time;
 namespace RaftStore.Simulation.Faults;
 
 /// <summary>Sends forged messages, either as a non-member or as a member with an impossible term. The attacker knows the cluster id and every node's term,
-/// which are not secret. The forged messages must not prevent elections; the second phase checks this.</summary>
+/// which are not secret. The run's final, fault-free phase checks that the forged messages have not prevented elections.</summary>
 internal sealed class MessageFault
 {
     private readonly SimulatedWorld _world;

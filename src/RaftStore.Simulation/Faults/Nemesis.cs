@@ -3,7 +3,7 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Causes the faults in the run's profile, at random times, until the world is healed.</summary>
+/// <summary>Injects the faults that the run's profile enables, at random times, until the fault phase ends.</summary>
 internal sealed class Nemesis
 {
     private readonly SimulatedWorld _world;
@@ -64,7 +64,7 @@ internal sealed class Nemesis
                 Down(victim, victim.PowerCut);
                 break;
             default:
-                // The power fails in the middle of a later disk operation.
+                // Schedule a power cut in the middle of one of the next disk operations.
                 victim.Disk.CutPowerAfter(_random.Between(1, 30));
                 RestartLater(victim);
                 break;

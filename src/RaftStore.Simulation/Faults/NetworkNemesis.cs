@@ -4,8 +4,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Causes the link faults in the run's profile, at random times, until the world is healed. Each fault ends by itself after a while, or when the
-/// whole network is repaired.</summary>
+/// <summary>Injects the link faults that the run's profile enables, at random times, until the fault phase ends. Each fault ends by itself after a while, or
+/// when the whole network is repaired.</summary>
 internal sealed class NetworkNemesis
 {
     private const long MaxLastsUs = 6_000_000;

@@ -34,7 +34,7 @@ internal sealed class RepairOperator
     /// <summary>True once a repair was requested and the quarantine has ended.</summary>
     public bool IsOver { get; private set; }
 
-    /// <summary>Checks the machine, and acts if necessary.</summary>
+    /// <summary>Checks whether the machine is quarantined, and if so, restarts it or requests a repair.</summary>
     public void Look()
     {
         if (_machine.Replica is not { } replica)

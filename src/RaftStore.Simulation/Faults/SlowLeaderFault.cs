@@ -4,8 +4,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Delays the leader's links. While other faults are active, only the safety invariants are checked. Once the other faults have ended, a slow leader
-/// must also transfer leadership (ADR 33).</summary>
+/// <summary>Delays the leader's links. A slow leader need not step down while other faults are active. Once the other faults have ended, a slow leader must
+/// transfer leadership (ADR 33).</summary>
 internal sealed class SlowLeaderFault(SimulatedWorld world)
 {
     private const long MinDelayUs = 100_000;
@@ -16,11 +16,11 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
 
     private const long MaxTransferMs = 10_000;
 
-    /// <summary>How long the preferred member leads before its links are delayed. This time is long enough for the member's earlier round-trip measurements to
-    /// expire, even on a slow clock.</summary>
+    /// <summary>How long the preferred member leads before its links are delayed. The member's old measurements of round-trip time expire during this period,
+    /// even if its clock runs slow.</summary>
     private const long CalmMs = 9_000;
 
-    /// <summary>How long the slow member must stay a follower. If its links were healthy, the preferred member would regain leadership within this
+    /// <summary>How long the slow member must stay a follower. With healthy links, the member with the highest priority would regain leadership within this
     /// time.</summary>
     private const long WatchMs = 14_000;
 
@@ -47,8 +47,8 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
         });
     }
 
-    /// <summary>In some runs, gives one voter the highest priority and restarts it. The preferred voter must become leader, step down once its links are slow,
-    /// and then stay a follower. Call this method only after the cluster has converged.</summary>
+    /// <summary>In some runs, gives one voter the highest priority and restarts it. The voter with the highest priority must become leader. Once that voter's
+    /// links are slow, it must step down and stay a follower. Call this method only after the cluster has converged.</summary>
     /// <param name="runUntil">Runs the world until the condition holds.</param>
     public void CheckPolicy(Configuration members, Action<Func<bool>> runUntil)
     {

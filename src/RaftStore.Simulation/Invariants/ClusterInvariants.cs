@@ -119,7 +119,7 @@ internal sealed class ClusterInvariants
         Kv.Reads.KvView? view = machine.Replica.View;
         SimAssert.That(view is not null || core.Role == RaftRole.Follower, $"{machine.Id} is {core.Role} of term {core.Term} while it has no state");
 
-        // While a snapshot is loading, the node has no state to observe. Keep the earlier values for the next check.
+        // While a snapshot is loading, the node has no state to observe. Keep the indexes and revisions that were observed before the load, for the next check.
         ObservedStatus now = view is null
             ? before with { Role = core.Role, Term = core.Term, Commit = core.CommitIndex }
             : new(core.Role, core.Term, core.CommitIndex, core.AppliedIndex, view.AppliedIndex, view.Revision, view.CompactedRevision);

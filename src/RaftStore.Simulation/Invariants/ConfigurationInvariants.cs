@@ -220,7 +220,8 @@ internal sealed class ConfigurationInvariants
 
         if (now.Commit > before.Commit)
         {
-            // Check the commit against the previous configuration, because a leader advances its commit index first and appends a new configuration afterwards.
+            // A leader advances its commit index before it appends a new configuration. The new commit index therefore needs a quorum of the previous
+            // configuration.
             EntryId last = new(now.Commit, now.Term);
             CheckMajorities(before.Configuration, voter => IsDurableOn(voter, last), () => $"{id} commits {last} without a majority that holds it durably");
         }
@@ -296,7 +297,8 @@ internal sealed class ConfigurationInvariants
         => SimAssert.That(Decides(configuration, agrees),
             $"{broken()}: of {Describe(configuration)} only {string.Join(',', configuration.AllVoterIds.Where(agrees))}");
 
-    // If the machine is down, look for the entry in the durable data on its disk. If the disk was wiped or damaged, assume that the entry was on it.
+    // If the machine is down, look for the entry in the durable data on its disk. If the machine's disk was wiped or damaged, assume that the log entry was
+    // durable before that fault.
     private bool IsDurableOn(NodeId id, EntryId entry)
     {
         SimulatedMachine? machine = _world.Machine(id);

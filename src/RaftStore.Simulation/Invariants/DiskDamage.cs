@@ -7,7 +7,7 @@ namespace RaftStore.Simulation.Invariants;
 
 /// <summary>A disk fault somewhere in a data directory: a flipped bit, a sector that reads as zeros, or a sector overwritten by a misdirected write.</summary>
 /// <param name="Region">The damaged part.</param>
-/// <param name="Kind">What happened to the damaged part.</param>
+/// <param name="Kind">The kind of damage, such as a flipped bit.</param>
 internal sealed record DiskDamage(string Region, string Kind, string Path, int OffsetBytes)
 {
     /// <summary>The damage, for the trace.</summary>
@@ -16,8 +16,8 @@ internal sealed record DiskDamage(string Region, string Kind, string Path, int O
     private const string Wal = SimulatedMachine.DataPath + "/wal";
     private const string Snapshots = SimulatedMachine.DataPath + "/snapshots";
 
-    /// <summary>The minimum size of a record: a header and the smallest body. The last <c>TailBytes</c> durable bytes of the log therefore always belong to the
-    /// last record.</summary>
+    /// <summary>The minimum size of a record: a header and the smallest body. No record is smaller, so the last <c>TailBytes</c> bytes of the durable log
+    /// always belong to a single record.</summary>
     private const int TailBytes = 96;
 
     private const int SegmentHeaderBytes = 64;

@@ -39,12 +39,12 @@ internal sealed class DurabilityInvariants
             return;
         }
 
-        // Find the last applied index at which the store had not yet reached the write's revision. The write's log entry must come after that index.
+        // The write's log entry must come after every applied index at which the store's revision was still below the write's revision.
         CheckQuorum(_states.GetViewBetween((0, 0), (revision - 1, long.MaxValue)).Max.Index + 1, $"revision {revision} was acknowledged");
     }
 
-    /// <summary>Called when a machine has applied an entry that is not on its own disk. The entry must be durable on a quorum of other machines. Without a
-    /// durable quorum, a power cut could undo a write that clients have already read.</summary>
+    /// <summary>Called when a machine has applied an entry that is not on its own disk. An entry that is applied before it is durable locally must be durable
+    /// on a quorum of other machines. Without a durable quorum, a power cut could undo a write that clients have already read.</summary>
     public void AppliedEarly(NodeId id, long index)
     {
         if (_random.OneIn(CheckedOneIn))
@@ -123,7 +123,8 @@ internal sealed class DurabilityInvariants
         }
     }
 
-    /// <summary>Whether a node that starts from the machine's durable image would find the entry. The result is cached until the image changes.</summary>
+    /// <summary>Whether a node that starts from the machine's durable image would find the entry. The result is cached until the disk's durable data
+    /// changes.</summary>
     public bool IsEntryDurable(SimulatedMachine machine, long index)
     {
         long version = machine.Disk.DurableVersion;
@@ -135,8 +136,8 @@ internal sealed class DurabilityInvariants
         return end.LastIndex >= index;
     }
 
-    /// <summary>The term of the entry at an index in the machine's durable image; -1 if there is no such entry. If the snapshot covers the entry, the result is
-    /// the snapshot's term.</summary>
+    /// <summary>The term of the entry at an index in the machine's durable image; -1 if there is no such entry. For an entry that the snapshot covers, this
+    /// method returns the snapshot's term.</summary>
     public long DurableTermAt(SimulatedMachine machine, long index) => Read(machine).TermAt(index);
 
     /// <summary>The term and the vote in the machine's durable image.</summary>
@@ -144,7 +145,8 @@ internal sealed class DurabilityInvariants
 
     private static EntryId LastOf(RecoveredLog log) => log.Batches.Count == 0 ? log.Base : log.Batches[^1].Last;
 
-    // Scans the log as startup does, but writes nothing. The scan runs every few acknowledgements, so it must be much cheaper than a startup.
+    // Scans the log as startup does, but writes nothing. The log is scanned after every few acknowledged writes, so a scan must be much cheaper than starting a
+    // node.
     private LiveLogReader Read(SimulatedMachine machine)
     {
         if (!_readers.TryGetValue(machine.Number, out DurableStateReader? reader))

@@ -4,8 +4,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Repeatedly reads a machine's durable image with the product's own recovery code. Unchanged parts are not parsed again. Every read compares the
-/// bytes with those of the previous read, so corruption is detected even in parts that were parsed earlier.</summary>
+/// <summary>Repeatedly reads a machine's durable image with the product's own recovery code. Data that has not changed since the previous read is not parsed
+/// again. Every read compares the bytes with those of the previous read, so corruption is detected even in parts that were parsed earlier.</summary>
 internal sealed class DurableStateReader
 {
     private const string WalPath = $"{SimulatedMachine.DataPath}/wal";
@@ -24,7 +24,7 @@ internal sealed class DurableStateReader
         _log = new LiveLogReader(WalPath, cluster);
     }
 
-    /// <summary>The log at the last read.</summary>
+    /// <summary>The log, as found by the most recent read of the disk.</summary>
     public LiveLogReader Log => _log;
 
     /// <summary>Reads the durable image.</summary>

@@ -17,8 +17,9 @@ internal sealed record CorruptKeyVersion(string Key, long ModRevision)
 }
 
 /// <summary>Tracks a value that a fault has corrupted in one machine's state.</summary>
-/// <remarks>The corrupted value is known, so every wrong state and every wrong response can be recognised. Corrupted states and responses are exempt only from
-/// the state equality and linearizability checks. The corrupted value can reach another machine only in a snapshot from a corrupted leader.</remarks>
+/// <remarks>The simulator knows which value it corrupted, so it can recognise every state and response that contains this value. Corrupted states and responses
+/// are exempt only from the state equality and linearizability checks. The corrupted value can reach another machine only in a snapshot from a corrupted
+/// leader.</remarks>
 internal sealed class InjectedCorruption(SimulatedWorld world)
 {
     private bool _hasLed;
@@ -68,8 +69,8 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
     }
 
     /// <summary>Called when a client received a value. Reads of a corrupted value are left out of the recorded history.</summary>
-    /// <returns>True if the value is corrupted. A machine may return a corrupted value only if its own state is corrupted, or if the corrupted machine has been
-    /// leader. Any other corrupted response fails the run.</returns>
+    /// <returns>True if the client received the corrupted value. A machine may return a corrupted value only if its own state is corrupted, or if the corrupted
+    /// machine has been leader. Any other corrupted response fails the run.</returns>
     public bool IsExpected(SimulatedMachine machine, string? value)
     {
         if (!CorruptKeyVersion.IsCorrupt(value))

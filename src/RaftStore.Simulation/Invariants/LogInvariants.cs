@@ -38,8 +38,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         }
     }
 
-    /// <summary>I3: a committed entry is in the log of every later leader. This rule does not apply to a node that wins an election for an older term after the
-    /// entry was committed. It is safe for an outdated leader to lack a committed entry, because a quorum has already moved to a newer term.</summary>
+    /// <summary>I3: a committed entry is in the log of every later leader. A new leader is exempt if its term is older than the term in which the entry was
+    /// committed. It is safe for an outdated leader to lack a committed entry, because a quorum has already moved to a newer term.</summary>
     public void BecameLeader(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
@@ -57,7 +57,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         }
     }
 
-    // If the log still contains the last entry that was checked, skip that entry and all entries before it.
+    // Resume after the entry that was checked last, if the log still contains that entry.
     private static int FirstToLookAt(EntryId looked, RaftLog log)
     {
         if (looked == log.Last)
@@ -87,7 +87,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
     }
 
     // I8, with I2: an entry committed at an index stays committed there, on every node. The check walks back from the commit index. The check uses the
-    // simulator's copies of the batches, because the node may have freed its own. Returns false if no recorded batch ends at the commit index.
+    // simulator's copies of the batches, because the node may have freed its own. Returns false if the simulator knows of no batch that ends at the commit
+    // index.
     private bool CheckCommitted(NodeId id, EntryId end, long term)
     {
         bool isKnown = _byEnd.ContainsKey(end);
@@ -117,8 +118,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         return isKnown;
     }
 
-    // I9: log entries may be truncated and replaced while they are being written to disk. The durable index must stay below the replaced entries until their
-    // replacements are on disk.
+    // I9: log entries may be truncated and replaced while they are being written to disk. After a truncation, the durable index must stay below the new entries
+    // until they are on disk.
     private void CheckDurable(ObservedLog seen, SimulatedMachine machine, RaftNode core)
     {
         if (!seen.IsTruncatedWhileWriting || machine.IsDamaged)
@@ -132,8 +133,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
             return;
         }
 
-        // If the disk has a lower term at this index, it still holds an entry that was replaced in memory. A higher term is allowed, because it may be the term
-        // of a snapshot that covers this index.
+        // If the disk has a lower term at this index, it still holds an entry that was replaced in memory. The disk may report a higher term for this index,
+        // because an index that a snapshot covers is reported with the snapshot's term.
         seen.Durable = durable;
         long onDisk = invariants.DurableTermAt(machine, durable.Index);
         SimAssert.That(onDisk >= durable.Term,
@@ -179,7 +180,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         /// <summary>The durable index that was last compared with the durable image.</summary>
         public EntryId Durable { get; set; }
 
-        /// <summary>True if entries were replaced before they became durable. The flag is cleared once the whole log is durable.</summary>
+        /// <summary>True if entries were replaced before they became durable. This property is reset once the whole log is durable.</summary>
         public bool IsTruncatedWhileWriting { get; set; }
     }
 

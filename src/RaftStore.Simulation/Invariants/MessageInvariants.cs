@@ -20,7 +20,8 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
                 Voted(sender, request.Term, sender.Id);
                 Spoke(sender, request.Term);
 
-                // Except in a leadership transfer, a node needs another voter's pre-vote to raise the term, even if it knows that the leader is down.
+                // A node needs another voter's pre-vote before it starts an election, even if it knows that the leader is down. Only a leadership transfer
+                // skips the pre-vote.
                 SimAssert.That(request.IsTransfer || _preVotes.Contains((sender.Id, request.Term)),
                     $"{sender.Id} campaigns in term {request.Term} without a pre-vote from another voter");
                 break;
@@ -73,8 +74,8 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
     /// <summary>Whether the voter voted for the candidate in the given term.</summary>
     public bool HasVoted(NodeId voter, long term, NodeId candidate) => _votes.TryGetValue((voter, term), out NodeId votedFor) && votedFor == candidate;
 
-    // A removed server must not disrupt the cluster: a voter that has applied the removal does not respond to that server's vote requests. A voter that has
-    // appended the removal but not yet applied it is exempt, because it may still send a response that it created earlier.
+    // A removed server must not disrupt the cluster: a voter that has applied the removal does not respond to that server's vote requests. Until a voter has
+    // applied the removal, it may still send a vote response that it created earlier.
     private static void NotForRemoved(SimulatedMachine sender, NodeId candidate)
         => SimAssert.That(
             !sender.Replica!.Status.AppliedConfiguration.WasRemoved(candidate),

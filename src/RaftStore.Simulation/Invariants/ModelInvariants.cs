@@ -22,8 +22,8 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
 
     public ModelKeyspace Keys => _store.Keys;
 
-    /// <summary>The model does not support changes to settings, so they are applied to this real store instead. The store is created lazily, so that an
-    /// exception from its constructor is reported as a failure of the run.</summary>
+    /// <summary>A real store that applies the changes to settings, because the model does not support them. The store is created lazily, so that an exception
+    /// from its constructor is reported as a failure of the run.</summary>
     private KvStore Settings => field ??= new();
 
     /// <summary>The highest revision that a node may have dropped at the given log index, through compaction or the retention settings.</summary>
@@ -75,8 +75,8 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         invariants.Coverage.Hit("state compared with the model");
     }
 
-    /// <summary>Keeps a response for <see cref="CheckResponses"/>. The response is checked later, because after a leader crash the model may not have applied
-    /// the request's log entry yet.</summary>
+    /// <summary>Saves a response for <see cref="CheckResponses"/> to check. A response cannot be checked at once, because after a leader crash the model may
+    /// not have applied the request's log entry yet.</summary>
     /// <param name="after">The value of <see cref="Index"/> when the request was sent.</param>
     public void OnResponse(SimulatedRequest request, long after, KvResult result)
     {
@@ -84,7 +84,8 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         _responses.Add((request, after, new ModelResult(told.Status, told.Revision, told.Version, told.Lease?.Id ?? 0)));
     }
 
-    /// <summary>Checks each response against the model's response to the same command. The entry must have been committed after the request was sent.</summary>
+    /// <summary>Checks each response against the model's response to the same command. The command's log entry must have been committed after the request was
+    /// sent.</summary>
     public void CheckResponses()
     {
         foreach ((SimulatedRequest request, long after, ModelResult response) in _responses)

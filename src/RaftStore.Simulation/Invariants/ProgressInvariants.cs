@@ -42,7 +42,8 @@ internal sealed class ProgressInvariants
         (seen.Durable, seen.Commit, seen.Truncations) = (durable, core.CommitIndex, core.Truncations);
     }
 
-    // A follower's match index must not decrease within a term. The follower cannot have left and rejoined, because ids are never reused.
+    // A follower's match index must not decrease within a term. Ids are never reused, so a lower match index cannot come from a follower that left and
+    // rejoined.
     private static void CheckMatches(NodeId id, ObservedProgress seen, RaftNode core)
     {
         ReadOnlySpan<Progress> followers = core.Followers;

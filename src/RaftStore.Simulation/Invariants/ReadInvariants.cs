@@ -4,8 +4,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks, from the messages alone, that a leader returns a read index only when that is safe (thesis §6.4). Checking only the clients' results would
-/// miss an unsafe read index, unless another leader happened to write at the same moment.</summary>
+/// <summary>Checks, from the messages alone, that a leader returns a read index only when that is safe (thesis §6.4). Clients would notice an unsafe read index
+/// only if another leader happened to write at the same moment.</summary>
 internal sealed class ReadInvariants
 {
     private readonly Dictionary<(NodeId From, long Id), PendingReadIndex> _asked = [];

@@ -11,19 +11,20 @@ internal sealed class RecoveryInvariants(SimulatedWorld world)
 {
     private const long RaiseBy = 1_000_000;
 
-    /// <summary>The approximate number of disk operations of a recovery. The estimate is slightly high, so some recoveries finish before their scheduled power
-    /// cut.</summary>
+    /// <summary>The approximate number of disk operations of a recovery. The number is slightly too high, so some recoveries finish before the scheduled power
+    /// cut strikes.</summary>
     private const int MaxOperations = 80;
 
     private const int MaxCuts = 3;
 
     private readonly RandomStream _random = new(world.Seed, "recovery");
 
-    /// <summary>Runs a recovery on a machine that has applied and synced its whole log. The machine's disk has every acknowledged write and nothing
-    /// else.</summary>
+    /// <summary>Runs a recovery on a machine that has applied and synced its whole log. A machine that has applied its whole log has every acknowledged write
+    /// on disk, and no uncommitted entries.</summary>
     public void AtEnd()
     {
-        // Use only machines that have applied their whole log. On any other machine, recovery could change the state by applying uncommitted entries.
+        // Use only machines that have applied their whole log. If a log had unapplied entries, recovery could change the state by applying entries that were
+        // never committed.
         SimulatedMachine[] up = [.. world.Machines.Where(machine => machine.Replica is { View: { } view } replica && !machine.IsDamaged
             && replica.Core.LastEntry.Index == view.AppliedIndex && replica.Core.DurableIndex == view.AppliedIndex)];
         if (up.Length == 0)

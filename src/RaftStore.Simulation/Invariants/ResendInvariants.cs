@@ -81,8 +81,8 @@ internal sealed class ResendInvariants(SimulatedWorld world, ClusterInvariants i
     // Counts the messages that the receiver dropped, because it had no capacity or did not understand them.
     private long DroppedBy(NodeId id) => world.Machine(id)?.Replica is { } replica ? replica.Counters.AppendsDropped + replica.Core.DroppedMessages : -1;
 
-    /// <summary>Records when each batch was last sent, and how many messages the receiver had dropped by then. Batches are looked up by their first log
-    /// index.</summary>
+    /// <summary>For each batch, records the time of the last send and the receiver's count of dropped messages at that time. Batches are looked up by their
+    /// first log index.</summary>
     private sealed class SendHistory(long term)
     {
         public long Term { get; } = term;

@@ -12,11 +12,11 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Invariants;
 
 /// <summary>I12: every queue, table and buffer stays within its limit. A run is too short to reach the larger limits, so the check also compares each usage
-/// counter with the objects that it counts. Recomputing the counters from the objects reveals double counting and leaks long before the limit is
-/// reached.</summary>
+/// counter with the objects that it counts. Recounting reveals leaks and double counting long before a counter reaches its limit.</summary>
 internal static class ResourceLimitInvariants
 {
-    /// <summary>The limit on the bytes that wait to be logged: the size of the active segment, all recycled segments and one extra segment.</summary>
+    /// <summary>The maximum number of bytes that may wait to be written to the log. The limit is the combined size of the active segment, all recycled segments
+    /// and one extra segment.</summary>
     private static readonly long MaxLogBytes = (SimulatedMachine.Wal.MaxRecycledSegments + 2) * SimulatedMachine.Wal.SegmentBytes;
 
     /// <summary>Called after an iteration of a machine's event loop.</summary>

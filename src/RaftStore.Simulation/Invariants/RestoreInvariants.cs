@@ -45,7 +45,7 @@ internal static class RestoreInvariants
         }
         catch (DataDirectoryException)
         {
-            // The incomplete directory was refused, which is correct.
+            // A node is expected to refuse a partly restored directory.
         }
     }
 
@@ -60,7 +60,7 @@ internal static class RestoreInvariants
 
         if (identity.State == BootstrapPhase.Forming)
         {
-            // Mark the bootstrap as complete, as a real restored node does at startup because it is the only initial member.
+            // A restored node is the only initial member, so a real server marks its bootstrap as complete at startup. Do the same here.
             directory.WriteIdentity(identity with { State = BootstrapPhase.Formed });
         }
 

@@ -7,15 +7,15 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks a node whose disk was restored from an older copy. A heartbeat may reveal that the copy lacks acknowledged entries. A node that detects lost
-/// entries must stop before it sends anything. If the leader is missing from the node's outdated configuration, the node stops only after it has had no leader
-/// for a long time. The check starts an extra node (the shadow node) outside the simulated cluster, on a copy of a live machine's disk. The node on the copied
-/// disk receives a heartbeat that was sent to the original machine.</summary>
+/// <summary>Checks a node whose disk was restored from an older copy. A heartbeat may reveal that the restored disk lacks entries that the node had
+/// acknowledged. A node that detects lost entries must stop before it sends anything. If the configuration on the old disk does not list the current leader,
+/// the node stops only after a long time without a leader. The check starts an extra node (the shadow node) outside the simulated cluster, on a copy of a live
+/// machine's disk. The node on the copied disk receives a heartbeat that was sent to the original machine.</summary>
 internal sealed class StaleDiskInvariants(SimulatedWorld world)
 {
     private const int CopiesOneIn = 200;
 
-    /// <summary>How long the node on the copied disk runs without a leader, in milliseconds. The value is more than twice the longest election
+    /// <summary>How long the node on the copied disk runs without a leader, in milliseconds. This duration is more than twice the longest election
     /// timeout.</summary>
     private const int WithoutLeaderMs = 4100;
 
@@ -49,8 +49,8 @@ internal sealed class StaleDiskInvariants(SimulatedWorld world)
         }
     }
 
-    // Keeps a copy of the disk, unless the node is the only voter in that copy. A sole voter gets no heartbeats, so it cannot detect that its disk is out of
-    // date.
+    // Saves a copy of the disk, unless the configuration on the disk has this node as its only voter. A sole voter gets no heartbeats, so it cannot detect that
+    // its disk is out of date.
     private void Keep(SimulatedMachine machine)
     {
         SimulatedDisk copy = machine.Disk.CopyAsSeen();

@@ -2,8 +2,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The faults injected while machines bootstrap a cluster by DNS discovery. Discovery faults are drawn like a <see cref="FaultProfile"/>, but from a
-/// separate random stream.</summary>
+/// <summary>The faults injected while machines bootstrap a cluster by DNS discovery. The seed selects these faults as it selects a <see cref="FaultProfile"/>,
+/// but with a separate random stream.</summary>
 public sealed record DiscoveryFaults
 {
     /// <summary>On average, one in this many runs bootstraps by discovery.</summary>
@@ -30,8 +30,8 @@ public sealed record DiscoveryFaults
     /// <summary>The maximum delay of a DNS response, in milliseconds.</summary>
     public int MaxNameLateMs { get; init; }
 
-    /// <summary>Mean time between network cuts between machines, in milliseconds; 0 for none. Additional cuts, crashes and disk losses are timed to hit a
-    /// machine while it is bootstrapping.</summary>
+    /// <summary>Mean time between network cuts between machines, in milliseconds; 0 for none. The simulator also injects extra network cuts, crashes and disk
+    /// losses at moments when a machine is bootstrapping.</summary>
     public int CutEveryMs { get; init; }
 
     /// <summary>Mean time between crashes of machines without a cluster, in milliseconds; 0 for none.</summary>

@@ -66,8 +66,8 @@ public sealed record FaultProfile
     /// leader.</summary>
     public required bool FalsifiesHashes { get; init; }
 
-    /// <summary>Whether one machine's state is corrupted. This fault has the same preconditions as <see cref="FalsifiesHashes"/>; no run has both
-    /// faults.</summary>
+    /// <summary>Whether one machine's state is corrupted. State is corrupted only if the membership is fixed and enough other machines can become leader. A run
+    /// never combines this fault with <see cref="FalsifiesHashes"/>.</summary>
     public required bool CorruptsState { get; init; }
 
     /// <summary>The total request rate of all clients, per virtual second. If the rate is 0, each client waits a random time after each response.</summary>

@@ -8,7 +8,7 @@ internal sealed class MemberRemovalHandler
     /// <summary>The longest delay before a removed process stops. A real server polls for its removal ten times a second, and then shuts down.</summary>
     private const long MaxLeavingUs = 150_000;
 
-    /// <summary>The mean interval between reconnections to a peer, in ticks (three seconds).</summary>
+    /// <summary>The mean number of ticks between reconnections to a peer; 300 ticks are three seconds.</summary>
     private const int DialOneInTicks = 300;
 
     private readonly SimulatedWorld _world;

@@ -289,7 +289,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         Replica = new Replica(options, recovered.Start, this);
     }
 
-    // In a third of the runs, each machine has one of three priorities. A machine keeps its priority across restarts.
+    // In a third of the runs, each machine gets a random leader priority of -1, 0 or 1. A machine keeps its priority across restarts.
     private int DrawPriority()
         => new RandomStream(_world.Seed, "priorities").OneIn(3) ? new RandomStream(_world.Seed, $"priority of {Name}").Below(3) - 1 : 0;
 

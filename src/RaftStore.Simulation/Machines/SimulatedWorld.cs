@@ -7,7 +7,7 @@ namespace RaftStore.Simulation.Machines;
 /// <summary>The machines of a run, their network, and virtual time. A run overrides the abstract methods to add faults, clients and invariants.</summary>
 internal abstract class SimulatedWorld
 {
-    /// <summary>Ids from this value up never belong to a member.</summary>
+    /// <summary>No member has an id at or above this value.</summary>
     public const uint FirstForeignId = 1_000_000;
 
     private readonly List<SimulatedMachine> _machines = [];
@@ -109,7 +109,7 @@ internal abstract class SimulatedWorld
         machine.Start();
     }
 
-    /// <summary>Records that an initial member was lost before it ever ran. The lost member's id is never assigned again.</summary>
+    /// <summary>Records that an initial member lost its disk before it could start as a member. The lost member's id is never assigned again.</summary>
     public void LoseInitialMember(SimulatedMachine machine, NodeId id)
     {
         machine.MarkLost(id);

@@ -44,8 +44,8 @@ internal sealed class FaultBudget
         return true;
     }
 
-    /// <summary>Randomly chooses the machines that stay broken after the faults end. The choice is no machines, the largest zone, or as many machines as the
-    /// cluster can tolerate.</summary>
+    /// <summary>Randomly chooses the machines that stay broken after the faults end. Either every machine recovers, or as many machines stay down as the
+    /// cluster can tolerate, or the largest zone that it can lose stays down.</summary>
     public IReadOnlyList<SimulatedMachine> DrawPermanentFailures()
     {
         List<SimulatedMachine> broken = [];
@@ -53,7 +53,8 @@ internal sealed class FaultBudget
             .Where(CanLose).MaxBy(machines => machines.Length);
         if ((_random.OneIn(2) && zone is null) || _membership.IsChangingVoters || _world.Profile.FalsifiesHashes || _world.Profile.CorruptsState)
         {
-            // Let every machine recover. A pending membership change may need all machines. A quarantined machine cannot take over from a broken leader.
+            // Let every machine recover. A pending membership change may need every machine to be running. A quarantined machine cannot take over from a broken
+            // leader.
             return broken;
         }
 
@@ -77,8 +78,8 @@ internal sealed class FaultBudget
         return broken;
     }
 
-    /// <summary>The last committed configuration, and every newer configuration in a machine's log. The next leader will use one of these
-    /// configurations.</summary>
+    /// <summary>The last committed configuration, and every newer configuration in a machine's log. The next leader will use one of the configurations that
+    /// this method returns.</summary>
     private IEnumerable<Configuration> PossibleConfigurations()
     {
         (long index, Configuration committed) = _invariants.CommittedConfiguration;

@@ -79,8 +79,8 @@ internal sealed class JoiningNode
         {
             case AdminResult.NameOrAddressTaken when IsLost(outcome.Member):
             case AdminResult.ClaimedByAnother when IsLost(outcome.Member) || _world.Machine(outcome.Member) is null:
-                // The joining node's name is taken. The name belongs to a member that lost its disk, or to a learner whose machine is gone. An operator removes
-                // or replaces the lost member.
+                // The joining node's name is taken by a member that lost its disk, or by a learner whose machine is gone. An operator removes or replaces the
+                // lost member.
                 _world.Coverage.Hit("wiped node refused");
                 _replaces = outcome.Result == AdminResult.NameOrAddressTaken ? outcome.Member : NodeId.None;
                 _membership.RemoveLostMember(outcome.Member, isLearner: outcome.Result == AdminResult.ClaimedByAnother);

@@ -5,7 +5,7 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>Sends a leader membership changes at the worst moments: before it has committed an entry in its term, and during another change. This class calls
+/// <summary>Proposes membership changes at the worst moments: before the leader has committed an entry in its term, and during another change. This class calls
 /// the Raft core directly, because the event loop would delay each change until it is safe.</summary>
 internal sealed class MembershipRaceInjector
 {

@@ -11,8 +11,8 @@ internal sealed class MembershipWorkload
 {
     private const int Operators = 2;
 
-    /// <summary>How long a request may still take effect after the operator's timeout, in microseconds. The value exceeds the longest network delay. The value
-    /// also exceeds the longest pause after which a leader could still handle the queued request.</summary>
+    /// <summary>How long a request may still take effect after the operator's timeout, in microseconds. This duration exceeds the longest network delay. This
+    /// duration also exceeds the longest time that a request can wait at a paused leader and still be handled.</summary>
     private const long LingerUs = 3_000_000;
 
     private const int MaxReadReplicas = 3;
@@ -47,7 +47,8 @@ internal sealed class MembershipWorkload
     /// <summary>True while a request may still remove or add voters.</summary>
     public bool IsChangingVoters => _world.Events.NowUs < _votersQuietFromUs || _operations.Any(operation => operation.ChangesVoters);
 
-    /// <summary>True if a disk was lost so recently that the leader may not have noticed yet. No voters are removed soon after a disk loss.</summary>
+    /// <summary>True if a disk was lost so recently that the leader may not have noticed yet. While this property is true, the simulator removes no
+    /// voters.</summary>
     public bool IsDiskLossRecent => _world.Events.NowUs < _wipedUs + LingerUs;
 
     /// <summary>True if nothing is pending.</summary>
@@ -95,7 +96,7 @@ internal sealed class MembershipWorkload
     {
         for (int i = _operations.Count - 1; i >= 0; i--)
         {
-            // A response may start another admin operation, at the end of the list.
+            // Iterate backwards, because handling a response may append another admin operation to the list.
             AdminOperation operation = _operations[i];
             if (operation.Poll(machine))
             {
@@ -127,7 +128,7 @@ internal sealed class MembershipWorkload
         _votersQuietFromUs = operation.ChangesVoters ? _world.Events.NowUs + LingerUs : _votersQuietFromUs;
     }
 
-    // Adds a read replica once the cluster has reached rules version 5. The cluster may never reach version 5, because a learner that is down blocks the
+    // Adds a read replica once the cluster has reached rules version 5. Some runs never reach rules version 5, because an unreachable learner blocks the
     // upgrade.
     private void ScheduleReadReplica(RandomStream random) => _world.Events.After(random.Between(1, 2_000_000), () =>
     {

@@ -16,7 +16,7 @@ internal sealed class ModelKeyspace
     /// <summary>Cluster time of the current entry.</summary>
     public long NowMs { get; private set; }
 
-    /// <summary>The active rules version. Before version 3, the changes of a revision are ordered by key.</summary>
+    /// <summary>The active rules version. Before rules version 3, the changes of a revision are ordered by key.</summary>
     public RulesVersion Rules { get; set; } = RulesVersion.V1;
 
     /// <summary>The items that currently exist, ordered by key.</summary>

@@ -31,7 +31,7 @@ internal sealed class ModelQuotas(ModelKeyspace keys)
     }
 
     /// <summary>Checks the operations against the quotas, without changing the store.</summary>
-    /// <returns>True if a prefix's usage would both increase and exceed its quota.</returns>
+    /// <returns>True if the operations would increase a prefix's usage to a value above its quota.</returns>
     public bool AreExceededBy(IEnumerable<ReadOnlyMemory<byte>> operations)
     {
         if (_limits.Count == 0)

@@ -13,7 +13,7 @@ internal readonly record struct ModelResult(KvStatus Status, long Revision, long
 internal sealed record ModelLease(long Id, long TtlMs, long EndMs, bool IsSingleKey, long SettledUpTo = 0);
 
 /// <summary>A naive store with transactions, leases, sessions, quotas and one lock. The model shares only the decoders with the real store, and supports only
-/// the commands that the workload sends. Quotas are the only limits in the model, because no run would reach the other limits.</summary>
+/// the commands that the workload sends. The model enforces only quotas, because no run reaches the real store's other limits.</summary>
 internal sealed class ModelStore(CoverageCounters coverage)
 {
     /// <summary>The only lock.</summary>
@@ -218,7 +218,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
         return Result(version: Claims[^1].Token, lease: Claims[^1].Lease);
     }
 
-    // The model never expires remembered results, because a run is shorter than their lifetime.
+    // The model keeps the result of an idempotent write forever, because a run ends before a real store would expire the result.
     private ModelResult Once(IdempotentCommand once)
     {
         bool isOpen = SessionKey.Parse(once.Key) is not { } key || UseSession(key, once.Acknowledged);

@@ -24,7 +24,7 @@ internal enum RequestKind
     /// <summary>Changes a setting; involves no key.</summary>
     ChangeSettings,
 
-    /// <summary>A request that <see cref="CoordinationWorkload"/> checks. Coordination requests use their own keys.</summary>
+    /// <summary>A request that <see cref="CoordinationWorkload"/> checks. The keys of CoordinationWorkload are not used by any other workload.</summary>
     Coordinate,
 
     /// <summary>A request of <see cref="QuotaWorkload"/>. Responses to quota requests are checked only against the model.</summary>

@@ -22,7 +22,7 @@ public enum LinkFaultKinds
     /// <summary>A link that fails and recovers many times in a row.</summary>
     Flap = 16,
 
-    /// <summary>Some machines are cut off one by one, and come back in a different order.</summary>
+    /// <summary>Several machines are disconnected one by one, and then reconnected in a different order.</summary>
     Swizzle = 32,
 
     /// <summary>One side uses a dead connection; its frames are lost until it detects the fault.</summary>

@@ -38,10 +38,10 @@ internal sealed class SimulatedLink
     /// <summary>Carries the frames of one channel, in order.</summary>
     internal sealed class Connection
     {
-        /// <summary>The latest arrival time of any frame sent on this connection.</summary>
+        /// <summary>The time by which all frames sent so far on this connection will have arrived.</summary>
         public long LastArrivalUs { get; set; }
 
-        /// <summary>The time at which all queued frames will have been sent. Used only if the bandwidth is limited.</summary>
+        /// <summary>The time at which all queued frames will have been sent. Frames are queued only if the link's bandwidth is limited.</summary>
         public long FreeAtUs { get; set; }
 
         /// <summary>The time by which all frames sent before the last reconnection will have arrived.</summary>

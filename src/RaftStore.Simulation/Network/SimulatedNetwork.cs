@@ -32,7 +32,7 @@ public sealed class SimulatedNetwork
     /// <summary>Called with each frame as it is sent, before the network decides whether to drop or delay it.</summary>
     public Action<NodeId, NodeId, PeerChannel, byte[]>? Sent { get; set; }
 
-    /// <summary>What happened to the frames.</summary>
+    /// <summary>Counts of the frames that were lost, blocked or otherwise affected by faults.</summary>
     public NetworkCounts Counts { get; } = new();
 
     /// <summary>Adds a partition; does nothing if it is already there.</summary>
@@ -83,7 +83,7 @@ public sealed class SimulatedNetwork
         }
     }
 
-    /// <summary>Ends all faults of single links.</summary>
+    /// <summary>Removes all partitions, bandwidth limits and extra delays, and replaces the connections.</summary>
     public void Heal()
     {
         while (_raised.Count > 0)

@@ -11,7 +11,7 @@ public sealed class EventHeap
 
     private readonly RandomStream _tieBreaks;
 
-    // Actions are stored outside the heap array. Heap entries hold no object references, so moving an entry needs no GC write barrier.
+    // The events' delegates are stored in a separate array. Heap entries hold no object references, so moving an entry needs no GC write barrier.
     private ScheduledEvent[] _heap = new ScheduledEvent[64];
     private Action?[] _happenings = new Action?[64];
     private int[] _freePlaces = new int[64];

@@ -10,7 +10,7 @@ internal static class DurableFiles
     internal static string Combine(string directory, string name) => directory.EndsWith('/') ? directory + name : directory + "/" + name;
 
     /// <summary>Creates a directory and its missing parents, and syncs the parent of each created directory. Without these syncs, a power failure could remove
-    /// the directory. A node that lost a directory would behave like a new node, or like a node without snapshots.</summary>
+    /// the directory. Depending on which directory was lost, the node would restart as a new node or without its snapshots.</summary>
     internal static void CreateDirectory(IFileSystem files, string path)
     {
         string? parent = Path.GetDirectoryName(path);

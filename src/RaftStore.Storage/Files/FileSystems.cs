@@ -8,7 +8,7 @@ public static class FileSystems
 
     /// <summary><see cref="PosixFileSystem"/> on Linux and <see cref="PortableFileSystem"/> elsewhere, unless <see cref="EnvironmentVariable"/> is
     /// set.</summary>
-    /// <exception cref="FormatException">The variable names an unknown or unsupported file system.</exception>
+    /// <exception cref="FormatException">The environment variable specifies an unknown or unsupported file system.</exception>
     public static IFileSystem Default => Select(Environment.GetEnvironmentVariable(EnvironmentVariable), OperatingSystem.IsLinux());
 
     /// <summary>True if the path leads to a device, a pipe or a socket. The path is not opened. On systems other than Linux, this method recognizes only device

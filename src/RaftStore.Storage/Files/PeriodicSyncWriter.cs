@@ -31,8 +31,8 @@ internal sealed class PeriodicSyncWriter(IFile file) : IDisposable
         }
     }
 
-    /// <summary>Rewrites the existing bytes after the current position. Pages written by an earlier process may be marked clean even though they never reached
-    /// the disk.</summary>
+    /// <summary>Rewrites the next part of the file's existing data, so that a sync makes it durable. Pages written by an earlier process may be marked clean
+    /// even though they never reached the disk.</summary>
     /// <param name="leftBytes">The offset at which the file's existing data ends.</param>
     internal void RewriteExisting(long leftBytes)
     {

@@ -4,7 +4,8 @@ namespace RaftStore.Storage.Files;
 
 /// <summary>Accesses the local disk through the base class library, for development on macOS and Windows. <b>Not for production.</b> This class has only been
 /// run on Linux.</summary>
-/// <remarks> This class writes the same bytes as <see cref="PosixFileSystem"/>, and the data survives a crash of the process. The limitations are:
+/// <remarks> This class writes the same bytes as <see cref="PosixFileSystem"/>, and the data survives a crash of the process. This class has the following
+/// limitations:
 /// <list type="bullet">
 /// <item>Directories cannot be synced. A power failure may undo the creation, rename or removal of a file, and so lose acknowledged writes or a vote.</item>
 /// <item>On Unix, the library's flush returns normally when <c>fsync</c> fails. A node may acknowledge a write that never reached the disk.</item>

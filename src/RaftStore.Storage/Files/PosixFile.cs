@@ -86,8 +86,8 @@ internal sealed class PosixFile : IFile
         int descriptor = Descriptor;
         while (Libc.FDataSync(descriptor) != 0)
         {
-            // Retry only if a signal interrupted the call. After any other error the kernel may have dropped the dirty pages and marked them clean, so a second
-            // call could falsely report success.
+            // Retry only if a signal interrupted the call. After a real sync failure, the kernel may mark the unwritten pages as clean, so a retry could
+            // falsely report success.
             if (!Libc.WasInterrupted())
             {
                 throw Libc.Failure("fdatasync", _path);

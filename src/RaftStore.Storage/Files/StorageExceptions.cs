@@ -64,7 +64,7 @@ public sealed class DataDirectoryException : StorageException
     /// <summary>The message without the path and the offset.</summary>
     public string Reason { get; }
 
-    /// <summary>What is wrong, without advice for an operator. Use this text for files outside a data directory, such as backups.</summary>
+    /// <summary>A description of the problem, without the advice for the operator. Use this text for files outside a data directory, such as backups.</summary>
     public string Finding { get; }
 
     /// <summary>The file, the offset and the problem, without advice about startup. Use this text for errors on a running node.</summary>

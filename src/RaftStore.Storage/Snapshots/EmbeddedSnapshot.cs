@@ -4,7 +4,7 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Snapshots;
 
 /// <summary>A snapshot inside a file that etcd's client has saved.</summary>
-/// <remarks>The snapshot and the SHA-256 both begin at a multiple of 512 bytes; etcd's client uses that alignment to check that the file is complete.
+/// <remarks>The snapshot and the final SHA-256 hash each begin at a multiple of 512 bytes. etcd's client uses the alignment to check that the file is complete.
 /// <code>etcd's database | snapshot | fewer than 512 zeros | i64 snapshot's length | u64 magic "SNAPPAD1" | SHA-256 of all preceding bytes</code></remarks>
 public static class EmbeddedSnapshot
 {

@@ -38,7 +38,7 @@ public sealed class SnapshotFileWriter : IBufferWriter<byte>, IDisposable
 
     /// <summary>Completes the file with its checksum, and makes it durable under its final name.</summary>
     /// <returns>The new snapshot, or an existing snapshot with the same last entry.</returns>
-    /// <exception cref="StorageIoException">The file is not known to be durable, and was discarded. The caller may write a new snapshot.</exception>
+    /// <exception cref="StorageIoException">The snapshot file could not be made durable, and was discarded. The caller may write a new snapshot.</exception>
     public SnapshotFile Commit()
     {
         _encoder.Complete();

@@ -23,7 +23,7 @@ internal sealed class SnapshotReceiver : IDisposable
     internal SnapshotMetadata Metadata { get; }
 
     /// <summary>How many bytes of the file have been received without a gap. Bytes received before a restart are not counted until they have been rewritten to
-    /// disk. Each new chunk triggers the rewrite of some of the old bytes.</summary>
+    /// disk. Each arriving chunk makes the receiver rewrite part of the data from before the restart.</summary>
     internal long HeldBytes => _file.WrittenBytes;
 
     /// <summary>Continues with the existing file if it begins with <paramref name="header"/>; otherwise starts a new one.</summary>
@@ -54,7 +54,8 @@ internal sealed class SnapshotReceiver : IDisposable
     /// <summary>True if the incoming snapshot is still needed: it is fully received, or is newer than this node's own snapshot.</summary>
     internal bool IsUsefulAfter(SnapshotMetadata own) => HeldBytes == Metadata.LengthBytes || Metadata.LastIncluded.Index > own.LastIncluded.Index;
 
-    /// <summary>Adds the new part of a chunk. A chunk that would leave a gap, or extend past the file's length, changes nothing.</summary>
+    /// <summary>Appends the bytes of a chunk that the file does not have yet. A chunk that would leave a gap, or extend past the file's length, changes
+    /// nothing.</summary>
     internal void Add(long offsetBytes, ReadOnlySpan<byte> chunk)
     {
         if (offsetBytes >= 0 && offsetBytes <= HeldBytes && chunk.Length <= Metadata.LengthBytes - offsetBytes && offsetBytes + chunk.Length > HeldBytes)

@@ -94,7 +94,7 @@ public sealed class SnapshotStore
         return new SnapshotFileReader(file, path, _cluster, () => _reading.Remove(snapshot.FileName));
     }
 
-    /// <summary>Marks a snapshot as damaged. A damaged snapshot is no longer sent, and the next snapshot replaces it. The file is kept until it is replaced,
+    /// <summary>Marks a snapshot as damaged. A damaged snapshot is no longer sent, and the next snapshot replaces it. The damaged file is not deleted yet,
     /// because the log no longer has the entries that the snapshot covers.</summary>
     public void MarkDamaged(SnapshotFile snapshot)
     {

@@ -4,7 +4,7 @@ namespace RaftStore.Storage.Wal;
 
 /// <summary>How far the log is known to be durable.</summary>
 /// <param name="Position">Everything before this position was synced.</param>
-/// <param name="Chain">The checksum of the last record before the position, or of the segment's header if there is no such record.</param>
+/// <param name="Chain">The checksum of the record or segment header that ends at <paramref name="Position"/>.</param>
 /// <param name="LastIndex">The index of the last log entry before <paramref name="Position"/>.</param>
 /// <param name="Epoch">How many times the log has been opened, including this time.</param>
 internal readonly record struct DurableLogEnd(LogPosition Position, uint Chain, long LastIndex, uint Epoch);
@@ -30,8 +30,8 @@ internal sealed class DurableLogEndFile : IDisposable
     /// <summary>The durable end of a new, empty log.</summary>
     internal static readonly DurableLogEnd Beginning = new(new LogPosition(1, 0), 0, 0, 0);
 
-    /// <summary>The maximum epoch (the number of times the log has been opened). Opening the log every second for a century would not reach this
-    /// limit.</summary>
+    /// <summary>The maximum epoch (the number of times the log has been opened). A node that restarted every second for a century would not reach the maximum
+    /// epoch.</summary>
     private const uint MaxEpoch = uint.MaxValue - 1;
 
     private const uint Magic = 0x45445352; // "RSDE"
@@ -92,7 +92,7 @@ internal sealed class DurableLogEndFile : IDisposable
     /// <summary>Syncs the value that was last written to this file.</summary>
     internal void DataSync() => _slots.DataSync();
 
-    /// <summary>Writes the durable end to both slots, and syncs them. Every startup calls this method, to repair a corrupt slot.</summary>
+    /// <summary>Writes the durable end to both slots, and syncs them. Startup always calls this method, in case one of the slots is corrupt.</summary>
     internal void WriteBothDurably(DurableLogEnd end)
     {
         Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];

@@ -35,7 +35,7 @@ internal sealed class HardStateFile : IDisposable
     internal static void Create(IFileSystem files, string directory, ClusterId cluster)
         => TwoSlotFile.Create(files, directory, Name, Magic, cluster, new byte[TwoSlotFile.PayloadBytes]);
 
-    /// <summary>Opens the file without changing it. Call <see cref="Repair"/> before acting on the value.</summary>
+    /// <summary>Opens the file without changing it. Call <see cref="Repair"/> before acting on the stored term and vote.</summary>
     /// <exception cref="DataDirectoryException">Both copies are damaged.</exception>
     internal static HardStateFile Open(IFileSystem files, string directory, ClusterId cluster)
     {

@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Repeatedly reads a log that another process writes. The reader syncs nothing, so the result may not be durable. A node must not vote or acknowledge
-/// entries based on the result. Each read makes the same checks as <see cref="WriteAheadLog.Read"/>, but keeps no batches. The reader skips data that is
-/// unchanged since an earlier read. Not thread-safe.</summary>
+/// entries based on what this reader returns. Each read makes the same checks as <see cref="WriteAheadLog.Read"/>, but keeps no batches. The reader skips data
+/// that is unchanged since an earlier read. Not thread-safe.</summary>
 /// <param name="directory">The directory of the log.</param>
 /// <param name="cluster">The cluster that the log must belong to.</param>
 public sealed class LiveLogReader(string directory, ClusterId cluster)
@@ -20,15 +20,15 @@ public sealed class LiveLogReader(string directory, ClusterId cluster)
     /// <summary>Term and vote at the last read.</summary>
     public HardState HardState { get; private set; }
 
-    /// <summary>The term of the entry at an index, as startup would find it; -1 if there is no such entry. If the snapshot covers the index, the result is the
-    /// term of the snapshot's last entry.</summary>
+    /// <summary>The term of the entry at an index, as startup would find it; -1 if there is no such entry. For an index that the snapshot covers, this method
+    /// returns the term of the snapshot's last entry.</summary>
     public long TermAt(long index) => index <= _snapshot.Index ? _snapshot.Term : index <= Last.Index ? _scanned!.Replay.Extent.IdAt(index).Term : -1;
 
     /// <summary>Reads the log.</summary>
     /// <param name="files">The disk.</param>
     /// <param name="snapshot">As for <see cref="WriteAheadLog.Open"/>.</param>
     /// <param name="isUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the last successful read.
-    /// Appending to a file counts as a change if the new bytes are within the first n bytes. Returning false is always safe.</param>
+    /// An append that writes to any of the first n bytes counts as a change. The callback may always return false, which only makes the read slower.</param>
     /// <exception cref="DataDirectoryException">No log exists, or <see cref="WriteAheadLog.Open"/> would reject it. After a failed read, the next call reads
     /// the whole log again.</exception>
     public void Read(IFileSystem files, EntryId snapshot, Func<string, long, bool> isUnchanged)

@@ -78,8 +78,8 @@ internal sealed class LogMetadata
         Last = last;
         _totalBytes += recordBytes;
 
-        // The bytes of the truncated entries are still on disk. Count the truncated bytes as part of the last remaining entry, so that purging that entry
-        // subtracts them from the log's size.
+        // The bytes of the truncated entries are still on disk. Attribute the bytes of the truncated entries to the last remaining entry, so that they are
+        // subtracted from the log's size when that entry is purged.
         while (_marks.Count > 0 && _marks[^1].LastIndex >= last.Index)
         {
             _marks.RemoveAt(_marks.Count - 1);
@@ -88,7 +88,7 @@ internal sealed class LogMetadata
         _marks.Add((last.Index, _totalBytes));
     }
 
-    /// <summary>Records that the log was emptied and continues after <paramref name="last"/>.</summary>
+    /// <summary>Records that the log was emptied, and that the next entry will follow the entry <paramref name="last"/>.</summary>
     internal void Reset(EntryId last)
     {
         Changes++;
@@ -110,7 +110,7 @@ internal sealed class LogMetadata
     }
 
     /// <summary>Returns how far the log must be purged so that at most the given number of bytes remain. The log's size is sampled only at some indexes, so the
-    /// result is rounded up to the next sampled index.</summary>
+    /// returned index is rounded up to the next sampled index.</summary>
     internal long IndexBefore(long bytes)
     {
         if (_totalBytes - _purgedTotalBytes <= bytes)

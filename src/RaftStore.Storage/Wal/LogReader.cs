@@ -4,7 +4,7 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Consecutive batches of the log.</summary>
-/// <param name="Before">The entry before the first batch.</param>
+/// <param name="Before">The id of the entry that precedes the first batch in the slice.</param>
 /// <param name="Batches">The batches; never empty.</param>
 public sealed record LogSlice(EntryId Before, IReadOnlyList<EntryBatch> Batches);
 
@@ -29,7 +29,7 @@ public sealed class LogReader
         _map = new SegmentMap(EntryId.Zero, [], [], 0);
     }
 
-    /// <summary>Updates the reader's map. The log's thread calls this after each sync, and before it recycles any segment.</summary>
+    /// <summary>Updates the reader's map. The log's thread calls this method after each sync, and before it recycles any segment.</summary>
     internal void Follow(LogMetadata extent, List<LogSegment> segments, uint epoch)
     {
         ImmutableArray<(long Sequence, long BeforeIndex)> known = _map.Segments;
@@ -45,7 +45,7 @@ public sealed class LogReader
     public EntryId Base => _map.Base;
 
     /// <summary>Reads consecutive batches from the log.</summary>
-    /// <param name="notAfter">Reading starts after the last entry whose index and term are both no higher than in this argument.</param>
+    /// <param name="notAfter">An upper bound on an index and a term. Reading starts after the last entry that exceeds neither bound.</param>
     /// <param name="upTo">Reading stops at the batch that contains this index. The index must be committed, and durable on this node.</param>
     /// <param name="maxBytes">Stop before the result exceeds this many bytes; a single larger batch is returned alone.</param>
     /// <returns>Null if the requested entries were purged.</returns>
@@ -118,7 +118,7 @@ public sealed class LogReader
             return new LogSlice(_before, _batches);
         }
 
-        /// <returns>False if the log continues in the next segment.</returns>
+        /// <returns>False if reading must continue in the next segment.</returns>
         private bool ReadSegment(long sequence, bool isLast)
         {
             using SegmentReader reader = new(log._files, log._directory, sequence);

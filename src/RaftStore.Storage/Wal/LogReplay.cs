@@ -26,7 +26,7 @@ internal sealed class LogReplay
 
     /// <summary>Appends a batch.</summary>
     /// <param name="entries">The range of entries in the batch.</param>
-    /// <param name="batch">The batch itself; null if the caller does not need to keep it.</param>
+    /// <param name="batch">The batch to append; null if the caller does not need to keep it.</param>
     /// <returns>The error, or null.</returns>
     internal string? Append(EntryRange entries, EntryBatch? batch, long recordBytes)
     {
@@ -46,7 +46,7 @@ internal sealed class LogReplay
         return null;
     }
 
-    /// <summary>Truncates the log so that it ends in <paramref name="last"/>.</summary>
+    /// <summary>Truncates the log so that <paramref name="last"/> becomes its last entry.</summary>
     /// <returns>The error, or null.</returns>
     internal string? TruncateTo(EntryId last, long recordBytes)
     {
@@ -60,7 +60,7 @@ internal sealed class LogReplay
             return $"a record truncates the log after entry {last}, although entry {Delivered} was committed";
         }
 
-        // A truncation must end at a batch boundary. Skip the check if the log is truncated to an entry that was already purged.
+        // A truncation must end at a batch boundary. Skip the boundary check if the log is truncated to an entry that was already purged.
         int keep = _entries.FindLastIndex(entry => entry.Last.Index <= last.Index) + 1;
         EntryId kept = keep > 0 ? _entries[keep - 1].Last : Delivered.Index > Extent.Base.Index ? Delivered : Extent.Base;
         if (last.Index >= Extent.Base.Index && kept != last)

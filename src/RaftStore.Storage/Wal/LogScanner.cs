@@ -16,8 +16,8 @@ internal sealed class ScannedLog
 
     internal required LogReplay Replay { get; init; }
 
-    /// <summary>The segment to report in the error message if the start of the log is missing. Normally the oldest segment in use is reported. If an unused
-    /// file directly precedes the oldest segment, that file is reported, because it may be the missing segment with a damaged header.</summary>
+    /// <summary>The segment to report in the error message if the start of the log is missing. The error normally names the oldest segment in use. If an unused
+    /// file directly precedes the oldest segment, the error names that file instead, because it may be the missing segment with a damaged header.</summary>
     internal long GapSequence
     {
         get
@@ -49,11 +49,11 @@ internal sealed class ScannedLog
     internal required (DurableLogEnd Durable, long MaxTerm) ReadBy { get; set; }
 }
 
-/// <summary>The result of an earlier scan of the same log. Reusing the result lets the next scan read only the new records.</summary>
+/// <summary>The result of an earlier scan of the same log. A scan that resumes from an earlier scan reads only the new records.</summary>
 /// <param name="Log">The earlier scan's result. A new scan modifies the earlier result in place, so the earlier result must be discarded if the new scan
 /// fails.</param>
-/// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. Appending to a file
-/// counts as a change if the new bytes are within the first n bytes.</param>
+/// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. An append that
+/// writes to any of the first n bytes counts as a change.</param>
 internal readonly record struct CachedLogScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
 
 /// <summary>Reads the segments at startup. The scanner follows the chain of records from the oldest segment. At the first position without a valid record,
@@ -89,8 +89,8 @@ internal sealed class LogScanner
     /// <param name="maxTerm">The node's term.</param>
     /// <param name="markStepBytes">For <see cref="LogMetadata"/>.</param>
     /// <param name="earlier">An earlier scan with the same arguments, to continue from if possible.</param>
-    /// <param name="replayBuffer">Delivers committed entries during the scan. Without a replay buffer, all batches after <paramref name="wantedAfter"/> stay in
-    /// memory.</param>
+    /// <param name="replayBuffer">Delivers committed entries during the scan. Without a replay buffer, all batches after the index
+    /// <paramref name="wantedAfter"/> stay in memory.</param>
     /// <exception cref="DataDirectoryException">Durable data is damaged or missing.</exception>
     internal static ScannedLog Scan(
         IFileSystem files, string directory, ClusterId cluster, DurableLogEnd durable, long wantedAfter, long maxTerm, long markStepBytes,
@@ -135,8 +135,8 @@ internal sealed class LogScanner
         return log;
     }
 
-    /// <summary>Finds the segments in use: the consecutively numbered files with valid headers, including the file in which the durable part of the log
-    /// ends.</summary>
+    /// <summary>Finds the segments in use. The segments in use have valid headers and consecutive numbers, and one of them contains the end of the log's
+    /// durable part.</summary>
     private List<(long Sequence, SegmentHeader Header, uint Crc)> FindSegmentsInUse()
     {
         List<(long Sequence, SegmentHeader Header, uint Crc)> run = [];
@@ -220,8 +220,8 @@ internal sealed class LogScanner
         FollowChain(log, reader, next);
     }
 
-    /// <summary>Whether this scan can resume where the earlier scan ended. The term, the epoch and the scanned segments must be unchanged, and the durable end
-    /// must not have moved back.</summary>
+    /// <summary>Whether this scan can resume where the earlier scan ended. To resume, the term, the epoch and the scanned segments must be unchanged, and the
+    /// durable part of the log must not have shrunk.</summary>
     private bool CanResume(CachedLogScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> started, long maxTerm)
     {
         List<LogSegment> segments = earlier.Log.Segments;
@@ -234,8 +234,8 @@ internal sealed class LogScanner
 
         for (int i = 0; i < segments.Count; i++)
         {
-            // The earlier scan read every segment but the last completely. The last segment must be unchanged only up to where the earlier scan ended, because
-            // the next scan continues from there.
+            // The earlier scan read all segments completely, except the last one. In the last segment, only the part that was already scanned must be
+            // unchanged, because this scan reads the rest.
             long readBytes = i + 1 < segments.Count ? long.MaxValue : earlier.Log.End.OffsetBytes;
             if (segments[i].Sequence != started[i].Sequence || !earlier.IsUnchanged(WalDirectory.SegmentPath(_directory, segments[i].Sequence), readBytes))
             {
@@ -255,7 +255,7 @@ internal sealed class LogScanner
         log.Spares.Clear();
         log.Leftovers.Clear();
 
-        // If the durable end has not moved since the earlier scan, it does not need to be verified again.
+        // The end of the log's durable part needs no second verification if it has not moved since the earlier scan.
         _passedDurableEnd |= log.ReadBy.Durable == _durable;
         log.ReadBy = log.ReadBy with { Durable = _durable };
         PassDurableEnd(log);
@@ -336,7 +336,7 @@ internal sealed class LogScanner
         return Math.Max(least, evidence.TornEndBytes - endBytes);
     }
 
-    /// <summary>Records whether the scan has arrived exactly at the durable end.</summary>
+    /// <summary>Records whether the scan's position is exactly the end of the log's durable part.</summary>
     private void PassDurableEnd(ScannedLog log)
     {
         if (log.End == _durable.Position && log.Chain == _durable.Chain)

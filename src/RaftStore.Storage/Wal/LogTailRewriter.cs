@@ -3,8 +3,9 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Rewrites and syncs the log's last segment if that segment has bytes beyond the recorded durable end.</summary>
-/// <remarks>Syncing the segment without rewriting it is not enough. After a failed sync, Linux keeps the unwritten pages in its cache but marks them clean. The
-/// next sync skips the unwritten pages and reports success, so a power failure would lose the data. Only pages that are written again reach the disk.</remarks>
+/// <remarks>A sync alone may not make the segment durable. After a failed sync, Linux keeps the unwritten pages in its cache but marks them clean. A later sync
+/// skips these pages and reports success, although a power failure would still lose them. A page that is wrongly marked clean reaches the disk only if it is
+/// written again.</remarks>
 internal static class LogTailRewriter
 {
     /// <summary>How much is read and written at a time.</summary>
@@ -14,7 +15,7 @@ internal static class LogTailRewriter
     /// <param name="noted">The recorded durable end. Everything before this position was synced.</param>
     /// <param name="end">The end of the log, as found by the scan.</param>
     /// <param name="endChain">The checksum of the last record before the end of the log.</param>
-    /// <exception cref="StorageIoException">The log may not be durable, and must not be used.</exception>
+    /// <exception cref="StorageIoException">The log could not be made durable, and must not be used.</exception>
     internal static void MakeDurable(IFileSystem files, string directory, LogPosition noted, LogPosition end, uint endChain)
     {
         if (noted == end)

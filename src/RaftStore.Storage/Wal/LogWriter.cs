@@ -19,11 +19,11 @@ public sealed class LogWriter
     /// the leader's in-flight window. The queue can approach its size limit only if there is a bug.</summary>
     private const long MaxQueuedBytes = 1L << 30;
 
-    /// <summary>The delay before retrying to create a spare segment on a full disk, in microseconds. Each attempt briefly uses up the remaining free space, so
-    /// attempts must be infrequent.</summary>
+    /// <summary>The delay before retrying to create a spare segment on a full disk, in microseconds. Each attempt to create a spare briefly uses up the
+    /// remaining free space, so attempts must be infrequent.</summary>
     private const long SpareRetryMicroseconds = 1_000_000;
 
-    /// <summary>Maximum bytes per sync. The limit keeps each sync short, so that a slow disk is not mistaken for a hung disk.</summary>
+    /// <summary>Maximum bytes per sync. Limiting the bytes per sync keeps each sync short, so that a slow disk is not mistaken for a hung disk.</summary>
     private const long MaxSyncBytes = 4 << 20;
 
     private readonly WriteAheadLog _log;
@@ -50,7 +50,7 @@ public sealed class LogWriter
     private long _reservedBytes;
     private long _logBytes;
 
-    /// <summary>Creates a writer for a log. <paramref name="microseconds"/> must return the time of a monotonic clock.</summary>
+    /// <summary>Creates a writer for a log. The <paramref name="microseconds"/> callback must return the time of a monotonic clock.</summary>
     public LogWriter(WriteAheadLog log, Func<long> microseconds)
     {
         _log = log;
@@ -90,13 +90,16 @@ public sealed class LogWriter
     /// <summary>The size of a segment. The log grows by this many bytes at a time.</summary>
     public int SegmentBytes => _log.SegmentBytes;
 
-    /// <summary>The latest value of <see cref="LogCompletion.ReservedBytes"/>, first set when the log is opened.</summary>
+    /// <summary>Bytes that can be written without asking the file system for more space. The value is set when the log is opened, and then follows
+    /// <see cref="LogCompletion.ReservedBytes"/>.</summary>
     public long ReservedBytes => Volatile.Read(ref _reservedBytes);
 
-    /// <summary>The latest value of <see cref="LogCompletion.IsPreallocating"/>, first set when the log is opened.</summary>
+    /// <summary>True while a spare segment is being created. The value is set when the log is opened, and then follows
+    /// <see cref="LogCompletion.IsPreallocating"/>.</summary>
     public bool IsPreallocating => Volatile.Read(ref _isPreallocating);
 
-    /// <summary>The latest value of <see cref="LogCompletion.LogBytes"/>, first set when the log is opened.</summary>
+    /// <summary>Bytes of records that no snapshot covers. The value is set when the log is opened, and then follows
+    /// <see cref="LogCompletion.LogBytes"/>.</summary>
     public long LogBytes => Volatile.Read(ref _logBytes);
 
     /// <summary>Free bytes on the log's disk. The call does no disk I/O.</summary>
@@ -140,8 +143,8 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>Queues a checkpoint, replacing any queued checkpoint. The checkpoint is written after all earlier requests, so it never refers to an entry that
-    /// is not yet in the log.</summary>
+    /// <summary>Queues a state hash checkpoint for writing, and drops any checkpoint that is still queued. The checkpoint is written after all earlier
+    /// requests, so it never refers to an entry that is not yet in the log.</summary>
     public void Enqueue(Checkpoint checkpoint)
     {
         lock (_gate)
@@ -194,8 +197,8 @@ public sealed class LogWriter
     }
 
     /// <summary>Writes and syncs the oldest queued requests, up to a size limit. If the queue is empty, runs the next housekeeping step.</summary>
-    /// <returns>Null if there was nothing to write or report. If housekeeping changed the available disk space, the result repeats the previous token, so that
-    /// a caller that is waiting for space is notified.</returns>
+    /// <returns>Null if there was nothing to write or report. If housekeeping changed the available disk space, a completion is returned to notify callers that
+    /// are waiting for space. A completion that only reports disk space repeats the previous persist token.</returns>
     /// <exception cref="StorageIoException">A write or a sync failed: the node must stop (exit code 4).</exception>
     public LogCompletion? RunOnce()
     {
@@ -229,7 +232,7 @@ public sealed class LogWriter
             _log.ReleaseSpace();
         }
 
-        // Prepare the spare segment before writing to the log. Preparing the segment afterwards would delay the report that the entries are durable.
+        // Prepare the spare segment before writing to the log. Preparing the spare after the write would delay reporting that the entries are durable.
         if (_taken.Count == 0 ? _log.WantsSpare : _log.IsSpareLate)
         {
             PrepareSpare();
@@ -304,7 +307,7 @@ public sealed class LogWriter
 
         if (!_log.PrepareSpare(Volatile.Read(ref _minFreeBytes)))
         {
-            // The disk is full: release the entries retained for followers. Lagging followers will get a snapshot instead.
+            // The disk is full: release the entries retained for followers. Followers that need the released entries will get a snapshot.
             _log.ReleaseSpace();
             _isDiskFull = _log.WantsSpare;
             _spareNotBefore = now + (_isDiskFull ? SpareRetryMicroseconds : 0);
@@ -326,7 +329,8 @@ public sealed class LogWriter
         long logBytes = purgeIndex > _log.CoveredIndex ? 0 : _log.LengthBytes;
         bool wantsSpare = _log.WantsSpare;
 
-        // Once the disk has filled up, treat it as full until a whole spare segment has been written, because the freed space may be too small for a segment.
+        // After the disk has filled up, it counts as full until a whole spare segment has been written. Freeing some space is not enough, because a segment may
+        // still not fit.
         _isDiskFull &= wantsSpare;
         bool isPreallocating = wantsSpare && !_isDiskFull;
         bool changed = reservedBytes != _reservedBytes || logBytes != _logBytes || isPreallocating != _isPreallocating;

@@ -9,7 +9,8 @@ internal enum RecordKind : byte
     /// <summary>Truncates entries that conflict with the leader's. The record's body is the id of the last entry that is kept.</summary>
     Truncate = 2,
 
-    /// <summary>The log is empty and continues after the last entry of a snapshot. The record's body is the id of the snapshot's last entry.</summary>
+    /// <summary>Discards all entries, so that the log continues after a snapshot's last entry. The record's body is the id of the snapshot's last
+    /// entry.</summary>
     Reset = 3,
 }
 
@@ -90,7 +91,7 @@ internal readonly record struct RecordHeader(
         return intact;
     }
 
-    /// <summary>Writes an entry id as a body.</summary>
+    /// <summary>Encodes an entry id as the body of a record.</summary>
     internal static void EncodeEntryId(Span<byte> target, EntryId id)
     {
         BinaryPrimitives.WriteInt64LittleEndian(target, id.Index);

@@ -5,7 +5,7 @@ namespace RaftStore.Storage.Wal;
 /// <param name="Crc">The header's checksum, which the next record is chained to.</param>
 /// <param name="Entries">The range of entries, if the record holds a batch.</param>
 /// <param name="Batch">The batch, if the caller asked to keep it.</param>
-/// <param name="EntryId">The entry id in the body of a truncate or reset record.</param>
+/// <param name="EntryId">The entry id that the record contains, if the record truncates or resets the log.</param>
 internal readonly record struct ScannedRecord(RecordHeader Header, uint Crc, EntryRange Entries, EntryBatch? Batch, EntryId EntryId)
 {
     /// <summary>The distance from the start of this record to the next record.</summary>

@@ -9,7 +9,7 @@ namespace RaftStore.Storage.Wal;
 /// <param name="TornBytes">The size of the torn write that was dropped from the end of the log. A torn write was never acknowledged.</param>
 public sealed record RecoveredLog(HardState HardState, EntryId Base, IReadOnlyList<EntryBatch> Batches, long CommitIndex, long TornBytes)
 {
-    /// <summary>Builds the result, with the batches after the snapshot that were not delivered.</summary>
+    /// <summary>Builds the recovered log from a scan and from the batches that follow the snapshot and were not passed to the replay sink.</summary>
     internal static RecoveredLog Of(ScannedLog scanned, HardState hardState, EntryId snapshot, List<EntryBatch> batches)
     {
         EntryId before = scanned.Replay.Delivered is var delivered && delivered.Index > snapshot.Index ? delivered : snapshot;

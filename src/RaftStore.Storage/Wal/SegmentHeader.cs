@@ -25,7 +25,7 @@ internal readonly record struct SegmentHeader(ClusterId Cluster, long Sequence, 
 
     private const uint Magic = 0x4C575352; // "RSWL"
 
-    /// <summary>This header proves that everything before this position is durable.</summary>
+    /// <summary>The end of the previous segment. A segment's header proves that the log is durable up to the end of the previous segment.</summary>
     internal LogPosition ProvenDurable => new(Sequence - 1, PreviousEndBytes);
 
     /// <summary>Writes the header.</summary>

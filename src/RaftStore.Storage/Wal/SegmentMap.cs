@@ -4,14 +4,14 @@ namespace RaftStore.Storage.Wal;
 
 /// <summary>The information that another thread needs to read the log. Immutable: the log's thread publishes a new map after each change.</summary>
 /// <param name="Base">The entry before the first retained entry.</param>
-/// <param name="Terms">The term and first index of each run of entries with the same term. Truncated entries remain in the segments. A reader recognizes a
-/// truncated entry by its term, which is lower than the term that this map lists for the entry's index.</param>
+/// <param name="Terms">The term and first index of each run of entries with the same term. Truncated entries remain in the segments. An entry in a segment was
+/// truncated if its term is lower than the map's term for the same index.</param>
 /// <param name="Segments">Every segment in use, oldest first, each with the log's last index at the time the segment was started.</param>
 /// <param name="Epoch">The epoch of the newest records.</param>
 internal sealed record SegmentMap(EntryId Base, ImmutableArray<(long FirstIndex, long Term)> Terms, ImmutableArray<(long Sequence, long BeforeIndex)> Segments,
     uint Epoch)
 {
-    /// <summary>The last entry whose index and term are both no higher than in <c>bound</c>; null if that entry was purged.</summary>
+    /// <summary>The last entry that exceeds neither the index nor the term of <c>bound</c>; null if that entry was purged.</summary>
     internal EntryId? LastNotAfter(EntryId bound)
     {
         long end = bound.Index;

@@ -46,8 +46,8 @@ internal sealed class SegmentPool
 
     private string BuildPath => DurableFiles.Combine(_directory, BuildName);
 
-    /// <summary>Adds the spare segment files found at startup to the pool. The files are renumbered consecutively. A file is deleted if it has the wrong length
-    /// or the pool is full.</summary>
+    /// <summary>Adds the spare segment files found at startup to the pool. The files are renumbered consecutively. A spare file is deleted if it has the wrong
+    /// length, or if the pool is full.</summary>
     internal void Adopt(IReadOnlyList<long> spares)
     {
         foreach (long sequence in spares)
@@ -72,7 +72,7 @@ internal sealed class SegmentPool
         return _files.Open(WalDirectory.SegmentPath(_directory, sequence), FileOpenMode.ReadWrite);
     }
 
-    /// <summary>Creates a whole spare at once if none is ready.</summary>
+    /// <summary>If no spare segment is ready, writes a complete one before returning.</summary>
     internal void BuildNow()
     {
         while (NeedsSpare)
@@ -94,8 +94,8 @@ internal sealed class SegmentPool
         return true;
     }
 
-    /// <summary>Creates the next slice of a spare.</summary>
-    /// <param name="syncsEachSlice">True to sync after each slice, so that other writes do not have to wait for a whole segment.</param>
+    /// <summary>Writes the next part (slice) of a spare segment.</summary>
+    /// <param name="syncsEachSlice">True to sync after each slice, so that log writes never wait for a whole spare segment to be synced.</param>
     /// <exception cref="StorageIoException">The write failed. If the disk is full, the unfinished spare is removed, and a later attempt may
     /// succeed.</exception>
     internal void BuildSlice(bool syncsEachSlice)

@@ -1,9 +1,9 @@
 namespace RaftStore.Storage.Wal;
 
 /// <summary>What a scan found beyond the end of the chain of records.</summary>
-/// <param name="ProvenDurable">The highest durable end stored in any intact record of this segment.</param>
-/// <param name="TornEndBytes">The offset at which the torn write ends, counting only records written since the log was last opened. If the scan finds no such
-/// record, the value is the offset at which the scan started.</param>
+/// <param name="ProvenDurable">How far the log is durable, according to the intact records that the scan found.</param>
+/// <param name="TornEndBytes">The offset at which the torn write ends. Only records written since the log was last opened count as part of the torn write. If
+/// there is no torn write, the offset is where the scan started.</param>
 internal readonly record struct TailScanResult(LogPosition ProvenDurable, long TornEndBytes)
 {
     private const int WindowBytes = 16 << 10;
@@ -23,7 +23,7 @@ internal readonly record struct TailScanResult(LogPosition ProvenDurable, long T
             ReadOnlySpan<byte> window = reader.Peek(offset, (int)Math.Min(WindowBytes, end + RecordHeader.Bytes - offset));
             if (window.Length > RecordHeader.Bytes && window.IndexOfAnyExcept((byte)0) < 0)
             {
-                // Skip the zeros, which are common after the end of a log. Re-read the window's last bytes, because a record may begin there.
+                // Skip a block that holds only zeros, as is common after the end of a log. Read the block's last bytes again, because a record may begin there.
                 offset += window.Length - RecordHeader.Bytes;
                 continue;
             }

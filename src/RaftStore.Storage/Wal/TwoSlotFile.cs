@@ -3,7 +3,7 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>A small preallocated file with two checksummed copies of a value. Each copy has its own block, so a failed write cannot damage both.
-/// The caller decides when to write and sync the copies.</summary>
+/// The caller decides when each copy of the value is written and synced.</summary>
 /// <remarks>
 /// Two slots, at offsets 0 and 4096, of 64 bytes each, little-endian; the rest of the 8192 bytes is zero.
 /// <code>
@@ -26,8 +26,8 @@ internal sealed class TwoSlotFile : IDisposable
     /// <summary>Each slot has its own 4 KiB block. No disk sector is larger than 4 KiB, so a failed write cannot damage both slots.</summary>
     internal const int SlotStrideBytes = 4096;
 
-    /// <summary>The highest valid value of a stored counter, such as a sequence number, a term or an index. No counter can reach this value within a century,
-    /// and the value is far below the overflow limit.</summary>
+    /// <summary>The highest valid value of a stored counter, such as a sequence number, a term or an index. No counter can reach 2^62 within a century, and
+    /// 2^62 is far from overflowing a 64-bit integer.</summary>
     internal const long MaxCount = 1L << 62;
 
     private const ushort Format = 1;

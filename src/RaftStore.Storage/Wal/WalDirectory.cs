@@ -35,7 +35,7 @@ internal static class WalDirectory
         return sequences;
     }
 
-    /// <summary>True if a log was initialized in this directory. Once the log is initialized, a missing file means data loss.</summary>
+    /// <summary>True if a log was initialized in this directory. If a file is missing from an initialized log, data has been lost.</summary>
     internal static bool IsInitialized(IFileSystem files, string directory)
         => files.FileExists(DurableFiles.Combine(directory, HardStateFile.Name)) && files.FileExists(DurableFiles.Combine(directory, DurableLogEndFile.Name));
 

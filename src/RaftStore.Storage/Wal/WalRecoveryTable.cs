@@ -1,18 +1,18 @@
 namespace RaftStore.Storage.Wal;
 
-/// <summary>What startup finds where the next record should be.</summary>
+/// <summary>What the scan at startup finds at the expected position of the next record.</summary>
 internal enum RecordScanResult
 {
     /// <summary>An intact record for this position, chained to the previous one.</summary>
     Record,
 
-    /// <summary>Zeros, or the end of the file.</summary>
+    /// <summary>The position holds only zeros, or is at the end of the file.</summary>
     Nothing,
 
     /// <summary>Old bytes, left either by the file's previous use or by a write that was interrupted before the log was last opened.</summary>
     Stale,
 
-    /// <summary>A header that has a wrong checksum, although its position and epoch are those of a current record.</summary>
+    /// <summary>The record header has the expected position and epoch, but a wrong checksum.</summary>
     DamagedHeader,
 
     /// <summary>The header is intact and chained, but the body has a wrong checksum or extends past the end of the file.</summary>
@@ -43,8 +43,8 @@ internal enum RecoveryVerdict
 
 /// <summary>A row of the decision table.</summary>
 /// <param name="Found">What was found.</param>
-/// <param name="BelowDurableEnd">The verdict if the record lies in the part of the log that is known to be durable.</param>
-/// <param name="FromDurableEndOn">The verdict if the record is not known to be durable.</param>
+/// <param name="BelowDurableEnd">The recovery action for a record in the part of the log that is known to be durable.</param>
+/// <param name="FromDurableEndOn">The recovery action for a record that is not known to be durable.</param>
 /// <param name="What">A description of what the scan found, for error messages.</param>
 internal sealed record WalRecoveryTableRow(RecordScanResult Found, RecoveryVerdict BelowDurableEnd, RecoveryVerdict FromDurableEndOn, string What);
 

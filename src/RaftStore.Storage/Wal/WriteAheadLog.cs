@@ -5,8 +5,8 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>The log on disk. Not thread-safe: in production, only the thread that currently writes the log uses this object.</summary>
-/// <remarks>The log is strictly append-only. Even a truncation is an appended record, so nothing durable is ever overwritten, and a durable position stays
-/// durable. <c>FORMAT.md</c> describes the files, and the recovery from every possible crash.</remarks>
+/// <remarks>The log is strictly append-only. Even a truncation is written as a new record, so durable data is never overwritten. <c>FORMAT.md</c> describes the
+/// files, and the recovery from every possible crash.</remarks>
 public sealed class WriteAheadLog : IDisposable
 {
     private readonly IFileSystem _files;
@@ -44,9 +44,9 @@ public sealed class WriteAheadLog : IDisposable
         Reader = new LogReader(files, directory);
     }
 
-    /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>. For the snapshot, pass
-    /// the last entry of the newest valid snapshot, or (0, 0) if there is none.</summary>
-    /// <param name="sink">Receives committed entries while they are read; null to get them all in <paramref name="recovered"/>.</param>
+    /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>. The
+    /// <paramref name="snapshot"/> argument is the last entry in the newest valid snapshot, or (0, 0) if there is none.</summary>
+    /// <param name="sink">Receives committed entries while they are read; if null, all entries are returned in <paramref name="recovered"/>.</param>
     /// <exception cref="DataDirectoryException">The log is damaged, is from another cluster, has a newer format, or starts after the snapshot ends.</exception>
     public static WriteAheadLog Open(
         IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, out RecoveredLog recovered, ReplaySink? sink = null)
@@ -107,7 +107,7 @@ public sealed class WriteAheadLog : IDisposable
     /// to its batch. The rest of a segment is wasted if the next record does not fit.</summary>
     public long ReservedBytes => _pool.SpareBytes + Math.Max(0, _segments.Count > 0 ? _segments[^1].FileBytes - _writer.EndBytes : 0);
 
-    /// <summary>Bytes of records that no snapshot covers. The next snapshot is scheduled based on how much the log has grown since the last one.</summary>
+    /// <summary>Bytes of records that no snapshot covers. The log's growth since the last snapshot determines when the next snapshot is taken.</summary>
     public long LengthBytes => _extent.LengthBytes;
 
     /// <summary>The index of the last entry that is known to be in a snapshot.</summary>
@@ -157,8 +157,8 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>Writes everything appended since the last call, and returns once it is durable.</summary>
-    /// <exception cref="StorageIoException">No appended request may be acknowledged, now or later: the node must stop. After a failed sync, every later call
-    /// fails too.</exception>
+    /// <exception cref="StorageIoException">A write or a sync failed: the node must stop, and must never acknowledge the unsynced requests. After a failed
+    /// sync, every later call fails too.</exception>
     public void Sync()
     {
         CheckUsable();
@@ -177,7 +177,7 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    /// <summary>Replaces the checkpoint, without a sync.</summary>
+    /// <summary>Overwrites the state hash checkpoint, without syncing its file.</summary>
     /// <exception cref="StorageIoException">The disk failed: the node must stop.</exception>
     internal void Write(Checkpoint checkpoint) => _checkpoint!.Write(checkpoint);
 
@@ -206,8 +206,8 @@ public sealed class WriteAheadLog : IDisposable
 
         try
         {
-            // First sync the file that records how far the log is durable. After a power failure, an unsynced file could point into a segment that has been
-            // recycled.
+            // First sync the file that records how far the log is durable. A power failure could restore an older recorded position, which might lie in a
+            // recycled segment.
             _durable.DataSync();
             for (int done = 0; done < count; done++)
             {
@@ -296,8 +296,8 @@ public sealed class WriteAheadLog : IDisposable
         _checkpoint = CheckpointFile.Open(_files, _directory, _cluster);
         if (snapshot.Term > _hardState.Value.Term)
         {
-            // The process died after installing a leader's snapshot, but before saving the leader's term. The node cannot have voted in the snapshot's term,
-            // because a vote is saved before it is sent.
+            // The process died after installing a leader's snapshot, but before saving the leader's term. The node has not voted in the snapshot's term: a vote
+            // would have saved that term before the vote was sent.
             _hardState.Write(new HardState(snapshot.Term, NodeId.None));
         }
 
@@ -368,7 +368,8 @@ public sealed class WriteAheadLog : IDisposable
         segment.FileBytes = Math.Max(segment.FileBytes, _writer.EndBytes);
     }
 
-    /// <summary>Switches to the next segment. The previous segment is synced completely first, because the new header records it as durable.</summary>
+    /// <summary>Switches to the next segment. The previous segment is synced completely first, because the new segment's header declares the previous segment
+    /// durable.</summary>
     private void BeginNextSegment()
     {
         long previousEnd = _writer.HasFile ? _writer.EndBytes : 0;
@@ -385,7 +386,8 @@ public sealed class WriteAheadLog : IDisposable
         _segments.Add(new LogSegment(sequence, file.LengthBytes, _extent.Last.Index));
     }
 
-    /// <summary>Records how far the log is durable, before the sync is reported. This write is not synced: see <see cref="DurableLogEndFile"/>.</summary>
+    /// <summary>Records how far the log is durable, before the sync is reported. The recorded position is not synced to disk; see
+    /// <see cref="DurableLogEndFile"/>.</summary>
     private void NoteDurableEnd()
     {
         _durableEnd = new LogPosition(_segments[^1].Sequence, _writer.EndBytes);

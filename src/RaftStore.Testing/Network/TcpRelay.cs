@@ -29,8 +29,8 @@ internal sealed class TcpRelay : IDisposable
         _listener.Dispose();
     }
 
-    /// <summary>Connects to <paramref name="target"/> through a gate. If the target refuses the connection, this method throws, whereas a listening relay would
-    /// accept the connection first.</summary>
+    /// <summary>Connects to <paramref name="target"/> through a gate. This method throws if the target refuses the connection. A relay that listens on a port
+    /// could not pass on the refusal, because it accepts the client first.</summary>
     /// <param name="closed">Closes the connection.</param>
     public static async Task<Stream> ConnectAsync(EndPoint target, TrafficGate gate, CancellationToken closed, CancellationToken cancellationToken)
     {

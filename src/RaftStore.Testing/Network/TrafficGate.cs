@@ -1,6 +1,6 @@
 namespace RaftStore.Testing.Network;
 
-/// <summary>A gate that holds traffic back while closed. A new gate is open. Thread-safe.</summary>
+/// <summary>A gate that holds traffic back while closed. The gate is initially open. Thread-safe.</summary>
 internal sealed class TrafficGate
 {
     private TaskCompletionSource? _closed;

@@ -9,10 +9,10 @@ public enum CallKind
     /// <summary>Renews the lease.</summary>
     Renewal,
 
-    /// <summary>Writes all keys of the lease at once, writes within the session, or writes with the lock's fencing token.</summary>
+    /// <summary>A write that uses a lease, a session or a lock's fencing token. All keys of a lease are written at once.</summary>
     Write,
 
-    /// <summary>Lists the keys of the lease, or reads the key of the session. The read is linearizable.</summary>
+    /// <summary>A read of a lease's keys or of a session's key. The read is linearizable.</summary>
     Read,
 
     /// <summary>Revokes the lease, or releases the lock.</summary>
@@ -28,7 +28,8 @@ public enum CallOutcome
     /// <summary>The request was refused because the lease, the session or the lock ownership has ended, or because the quota has no space.</summary>
     Gone,
 
-    /// <summary>The request changed nothing, and was refused for a reason that <see cref="Gone"/> does not cover.</summary>
+    /// <summary>The request failed and changed nothing. Refusals caused by an ended lease, session or lock, or by a full quota, are <see cref="Gone"/>
+    /// instead.</summary>
     NotApplied,
 
     /// <summary>The request may take effect at any time after it was sent, or never.</summary>
@@ -43,7 +44,7 @@ public enum CallOutcome
 /// <param name="CompletedUs">A timestamp taken after the response arrived, or after the client gave up.</param>
 public sealed record CoordinationCall(CallKind Kind, CallOutcome Outcome, string Node, long SentUs, long CompletedUs)
 {
-    /// <summary>The lease that a grant returned. Sessions and locks also have a lease.</summary>
+    /// <summary>The id of the granted lease. Opening a session or acquiring a lock also grants a lease.</summary>
     public long Lease { get; init; }
 
     /// <summary>The revision that a write created. For the grant of a lock, the revision is the fencing token.</summary>

@@ -12,7 +12,7 @@ public static class LeaseModel
     /// <summary>The first broken rule; null if there is none.</summary>
     public static RuleViolation? Check(Lifetime lease) => Check(lease, Invariant($"lease {lease.Grant.Lease}"));
 
-    /// <summary>Checks anything that has a lease: a lease itself, a session or a lock.</summary>
+    /// <summary>Checks the history of a lease, which may also belong to a session or a lock.</summary>
     internal static RuleViolation? Check(Lifetime lease, string subject)
     {
         long safeUntilUs = lease.SafeUntilUs();

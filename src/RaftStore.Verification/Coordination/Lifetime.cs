@@ -17,9 +17,9 @@ public sealed record Lifetime(long TtlUs, IReadOnlyList<CoordinationCall> Calls)
     internal long SafeTtlUs => TtlUs * (100 - ClockErrorPercent) / 100;
 
     /// <summary>The earliest time at which the lease or the lock ownership may end.</summary>
-    /// <remarks>The TTL starts at the send time of the last acknowledged grant or renewal. A client also gives up the lease or lock as soon as it sends a
-    /// release request, unless the cluster refuses that request. The calculation uses only the times at which requests were sent, so a slow response cannot be
-    /// mistaken for a violation.</remarks>
+    /// <remarks>The TTL starts at the send time of the last acknowledged grant or renewal. A lease or lock may also end as soon as its client sends a release
+    /// request, unless the cluster refuses the release. The calculation uses only the times at which requests were sent, so a slow response cannot be mistaken
+    /// for a violation.</remarks>
     internal long SafeUntilUs() => Math.Min(
         Calls.Last(call => call is { Kind: CallKind.Grant or CallKind.Renewal, IsDone: true }).SentUs + SafeTtlUs,
         Calls.FirstOrDefault(call => call is { Kind: CallKind.Release, Outcome: CallOutcome.Done or CallOutcome.Unknown })?.SentUs

@@ -15,7 +15,8 @@ public static class LockModel
         Lifetime[] byToken = [.. holds.OrderByDescending(TokenOf)];
         ILookup<long, long> revisions = byToken.SelectMany(AppliedWrites).ToLookup(write => write.Token, write => write.Revision);
 
-        // Two of the grants whose fencing tokens are higher than the current holder's: Next has the lowest token, and First got its response earliest.
+        // Among the grants with a higher fencing token than the current holder's, Next is the one with the lowest token, and First is the one that was
+        // acknowledged earliest.
         (CoordinationCall Next, CoordinationCall First)? later = null;
         foreach (Lifetime hold in byToken)
         {

@@ -5,7 +5,7 @@ namespace RaftStore.Verification.Coordination;
 /// <summary>A quota's usage and the contents of its prefix, both read at the same revision.</summary>
 /// <param name="ReportedBytes">The usage that the cluster reported for the quota; null if it reported no quota.</param>
 /// <param name="ListedBytes">The total size of the prefix's keys and values, according to a list request.</param>
-/// <param name="Writes">For each listed value, the <see cref="CoordinationCall.Sequence"/> of the request that wrote it.</param>
+/// <param name="Writes">The sequence numbers (<see cref="CoordinationCall.Sequence"/>) of the requests that wrote the values under the prefix.</param>
 public sealed record QuotaUsageObservation(long? ReportedBytes, long ListedBytes, IReadOnlyList<long> Writes);
 
 /// <summary>Checks that a prefix never exceeds its quota, that its usage is exact, and that a refused write is never visible.</summary>

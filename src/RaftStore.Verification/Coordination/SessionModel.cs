@@ -35,7 +35,8 @@ public static class SessionModel
                     responses.TryAdd(sequence, call);
                     break;
 
-                // The previous write renewed the session less than a TTL ago, so the cluster must still have the session and this write's result.
+                // The session was renewed by the previous write less than one TTL ago. Within the TTL, the cluster must keep both the session and this write's
+                // result.
                 case (CallKind.Write, CallOutcome.Gone)
                     when sequence > newest - ResultsKept && call.CompletedUs < firstSentUs[sequence - 1] + session.SafeTtlUs:
                     return new RuleViolation(subject, "was forgotten early", Invariant($"for number {sequence}, {call} got session-expired"));

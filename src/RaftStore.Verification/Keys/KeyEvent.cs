@@ -20,7 +20,7 @@ internal enum RequiredKeyState
     /// <summary>The key was last written at the observed revision.</summary>
     Revision,
 
-    /// <summary>The key was not last written at the revision in the condition.</summary>
+    /// <summary>The key's modification revision differs from the revision that the request's condition expects.</summary>
     NotRevision,
 }
 
@@ -69,8 +69,8 @@ internal sealed record KeyEvent
     /// <summary>True if the operation certainly took effect; false if its outcome is unknown.</summary>
     public bool IsCertain { get; init; } = true;
 
-    /// <summary>True if the operation reads a past revision. A historical read is ordered by the revision it reads, not by its send time. The revision that was
-    /// read must have been created before the response arrived.</summary>
+    /// <summary>True if the operation reads a past revision. A historical read is ordered by the revision it reads, not by its send time. A historical read can
+    /// only read a revision that existed before its response arrived.</summary>
     public bool IsPast { get; init; }
 
     /// <summary>Returns a copy of the event with an unknown outcome. A write with an unknown outcome may or may not have happened.</summary>
@@ -81,8 +81,8 @@ internal sealed record KeyEvent
         To = long.MaxValue,
         Revision = -1,
         Floor = RevisionLowerBound.None,
-        // With an unknown outcome, the event requires only what the request's condition requires. For example, a delete without a response does not prove that
-        // the key existed.
+        // If the outcome is unknown, only the request's own condition says anything about the key's state. An unanswered delete, for example, does not prove
+        // that the key existed.
         Requirement = Source.Condition switch
         { { IsAbsent: true } => RequiredKeyState.Absent, { IsExists: true } => RequiredKeyState.Present, { IsRevision: true } => RequiredKeyState.Revision,
             _ => RequiredKeyState.Any

@@ -28,8 +28,8 @@ internal sealed class KeyObservations
     /// <summary>Describes how a range read or a historical read contradicts the writes with known revisions; null if there is no contradiction.</summary>
     public string? Disagreement { get; set; }
 
-    /// <summary>True if every relevant write has a known revision. If all write revisions are known, the key's state at any revision can be looked up without a
-    /// search.</summary>
+    /// <summary>True if the revision is known for every write that can affect the check. If all write revisions are known, the key's state at any revision can
+    /// be looked up without a search.</summary>
     public bool IsSettled => Events.TrueForAll(HasKnownPlace)
         && !(Events.Exists(entry => !entry.IsCertain && !HasSeen(entry.Written!)) && Events.Exists(MayNeedUnseenWrite));
 
@@ -53,7 +53,7 @@ internal sealed class KeyObservations
         return facts;
     }
 
-    /// <summary>Adds an event; every write must be added before the first observation.</summary>
+    /// <summary>Adds an event. All writes must be added before any observed value is recorded.</summary>
     /// <exception cref="ArgumentException">Two writes write the same value to the key.</exception>
     public void Add(KeyEvent entry)
     {
@@ -122,7 +122,7 @@ internal sealed class KeyObservations
     /// <summary>The value written to this key at the given revision; null if unknown.</summary>
     public string? ValueOf(long revision) => _values.GetValueOrDefault(revision);
 
-    /// <summary>The write that produced the value. Pass only a value that a client saw, or whose write was acknowledged.</summary>
+    /// <summary>The write that produced the value. The value must have been seen by a client, or written by an acknowledged write.</summary>
     public KeyEvent WriterOf(string value) => _writers[value];
 
     /// <summary>The revision of a write that took effect; -1 if unknown.</summary>
@@ -134,7 +134,7 @@ internal sealed class KeyObservations
     public Operation WitnessOf(KnownWrite write) => write.Value is not null && _revisions.TryGetValue(write.Value, out (long Revision, Operation By) told)
         ? told.By : write.Event.Source;
 
-    /// <summary>The applied writes with known revisions, in order. Use this only after all events are added.</summary>
+    /// <summary>The applied writes with known revisions, in order. Read this property only after all events have been added.</summary>
     public KnownWrite[] Known => _known ??= [.. Events
         .Where(entry => entry.Effect != KeyWriteEffect.None && (entry.IsCertain || (entry.Written is not null && HasSeen(entry.Written))))
         .Select(entry => new KnownWrite(RevisionOf(entry), entry.Written, entry))

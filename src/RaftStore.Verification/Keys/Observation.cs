@@ -14,9 +14,9 @@ internal readonly record struct Observation(Operation By, string Value, long Mod
 /// <param name="Event">The write.</param>
 internal readonly record struct KnownWrite(long Revision, string? Value, KeyEvent Event);
 
-/// <summary>A lower bound on the revisions of later responses. Once a client has seen a revision, the response to any later request must have at least that
-/// revision.</summary>
-/// <param name="Revision">The revision; -1 for none.</param>
+/// <summary>A revision that a client has seen, which is a lower bound for the revisions in later responses. Once a client has seen a revision, the response to
+/// any later request must have at least that revision.</summary>
+/// <param name="Revision">The lower bound; -1 if there is none.</param>
 /// <param name="By">The event whose response contained the revision.</param>
 internal readonly record struct RevisionLowerBound(long Revision, Operation? By)
 {

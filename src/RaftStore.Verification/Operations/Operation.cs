@@ -19,7 +19,7 @@ public enum OperationKind
     DeleteRange,
 }
 
-/// <summary>What the client knows about the outcome.</summary>
+/// <summary>What the client knows about an operation's outcome.</summary>
 public enum OperationOutcome
 {
     /// <summary>The operation got a response. A write whose condition failed also counts as <c>Ok</c>, since the response shows the key's state.</summary>
@@ -40,8 +40,8 @@ public enum OperationOutcome
 public readonly record struct RangeReadItem(string Key, string Value, long ModRevision);
 
 /// <summary>A client's request and its outcome. Immutable.</summary>
-/// <remarks> Keys and values are compared ordinally. Every write to a key must use a new value, so that a read identifies the write it saw. Revisions come from
-/// the store. A revision of -1 means unknown, which weakens the check. </remarks>
+/// <remarks> Keys and values are compared ordinally. Every write to a key must use a new value, so that a read identifies the write it saw. All revisions are
+/// those that the store reported. An unknown revision is recorded as -1, and makes the linearizability check less strict. </remarks>
 public sealed record Operation
 {
     /// <summary>The client. A client has one request in progress at a time, but the checker does not rely on this.</summary>
@@ -53,7 +53,8 @@ public sealed record Operation
     /// <summary>The key, or the inclusive start of a range.</summary>
     public required string Key { get; init; }
 
-    /// <summary>The exclusive end of a range; null if the range is unbounded. A truncated page ends right after its last key.</summary>
+    /// <summary>The exclusive end of a range; null if the range is unbounded. If a range read returned only its first page, the range ends right after the last
+    /// returned key.</summary>
     public string? End { get; init; }
 
     /// <summary>When the request was sent, in any unit of a monotonic clock.</summary>
@@ -77,8 +78,8 @@ public sealed record Operation
     /// <summary>The revision that a write created; for other operations, the store's revision in the response. -1 if unknown.</summary>
     public long Revision { get; init; } = -1;
 
-    /// <summary>The revision that last wrote the key, as returned by a get or by a write whose condition failed. The value is 0 if the key did not exist, and
-    /// -1 if the revision is unknown.</summary>
+    /// <summary>The revision that last wrote the key, as returned by a get or by a write whose condition failed. The revision is 0 if the key did not exist,
+    /// and -1 if it is unknown.</summary>
     public long ModRevision { get; init; } = -1;
 
     /// <summary>The revision that a historical read asked for; -1 for a read of the latest revision.</summary>

@@ -29,7 +29,7 @@ internal static class OperationFormatter
 
     /// <summary>A sentence: who did what, when, and with what result.</summary>
     /// <param name="unitsPerSecond">Units of the clock per second; 0 if the clock does not measure time.</param>
-    /// <param name="key">For a range, the key whose result to describe; null for none.</param>
+    /// <param name="key">For a range operation, the key whose result should be described; null to describe no key.</param>
     public static string Describe(Operation operation, long unitsPerSecond, string? key = null)
     {
         string to = operation.Outcome == OperationOutcome.Unknown ? "on" : $"to {Time(operation.CompletedAt, unitsPerSecond)}";

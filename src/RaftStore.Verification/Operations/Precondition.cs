@@ -28,7 +28,7 @@ public readonly record struct Precondition
     /// <summary>The key exists.</summary>
     public static Precondition IfExists => new(PreconditionKind.Exists);
 
-    /// <summary>The revision that the condition requires; 0 if the key must be absent. The value is meaningless unless the condition requires a revision or an
+    /// <summary>The revision that the condition requires; 0 if the key must be absent. This property applies only to conditions that require a revision or an
     /// absent key.</summary>
     public long Revision { get; }
 

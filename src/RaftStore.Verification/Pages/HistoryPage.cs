@@ -65,7 +65,7 @@ public static class HistoryPage
         return Frame(title, body);
     }
 
-    /// <summary>Wraps a body in a page.</summary>
+    /// <summary>Builds a complete HTML page from a title and a body.</summary>
     public static string Frame(string title, string body) => $"""
         <!DOCTYPE html>
         <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace RaftStore.Verification.Pages;
 
-/// <summary>Text for HTML and SVG. All external text must go through <see cref="Escape"/>.</summary>
+/// <summary>Formats and escapes text for HTML and SVG. All external text must go through <see cref="Escape"/>.</summary>
 public static class Html
 {
     /// <summary>Escapes text so that an element or a quoted attribute shows it unchanged. Control characters, which are not allowed in a page, become

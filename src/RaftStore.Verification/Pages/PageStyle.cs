@@ -1,6 +1,6 @@
 namespace RaftStore.Verification.Pages;
 
-/// <summary>The look of every page: one style sheet, light and dark, without external resources.</summary>
+/// <summary>The style sheet that all pages share. The style sheet has a light and a dark theme, and loads no external resources.</summary>
 public static class PageStyle
 {
     /// <summary>The style sheet.</summary>

@@ -10,7 +10,7 @@ internal sealed class TimeAxis
     private readonly List<(long From, long To, double X, double Width)> _periods = [];
 
     /// <param name="spans">The periods that must be visible, each with its start before its end; at least one.</param>
-    /// <param name="width">The width of the axis. The axis grows wider if the periods do not fit.</param>
+    /// <param name="width">The width of the axis. The axis exceeds the requested width if the visible periods need more space.</param>
     public TimeAxis(IEnumerable<(long From, long To)> spans, double left, double width)
     {
         List<(long From, long To)> merged = Merge([.. spans.OrderBy(span => span.From)]);
@@ -30,10 +30,10 @@ internal sealed class TimeAxis
     /// <summary>The x coordinate at which the last visible period ends.</summary>
     public double Right { get; }
 
-    /// <summary>Every period, with its position in the drawing.</summary>
+    /// <summary>The visible time periods, with their positions in the drawing.</summary>
     public IReadOnlyList<(long From, long To, double X, double Width)> Periods => _periods;
 
-    /// <summary>Whether part of the span is visible.</summary>
+    /// <summary>Whether the axis shows any part of the given time span.</summary>
     public bool Shows(long from, long to) => _periods.Exists(stretch => from <= stretch.To && to >= stretch.From);
 
     /// <summary>The x coordinate of a time. A time that was cut out of the axis maps to the position of the cut.</summary>
@@ -50,8 +50,8 @@ internal sealed class TimeAxis
         return Right;
     }
 
-    /// <summary>Merges time periods that are close together, meaning that their gap is shorter than the longest period. Adds padding around each
-    /// period.</summary>
+    /// <summary>Merges neighbouring time periods if the gap between them is shorter than the longest period. Each resulting period is padded on both
+    /// sides.</summary>
     private static List<(long From, long To)> Merge(List<(long From, long To)> spans)
     {
         long longest = Math.Max(1, spans.Max(span => span.To - span.From));

@@ -20,7 +20,7 @@ internal sealed class RangeChecker
         _ranges = [.. history.Where(operation => operation.IsRange && operation.Outcome != OperationOutcome.NotApplied)];
     }
 
-    /// <summary>Adds the effects of range deletions to each key. Call this before adding any observation.</summary>
+    /// <summary>Adds each range deletion to the events of the keys that it covers. Call this method before recording any observed value.</summary>
     public void AddDeletions()
     {
         foreach (Operation range in _ranges.Where(range => range.Kind == OperationKind.DeleteRange))

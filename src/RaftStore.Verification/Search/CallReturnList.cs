@@ -39,7 +39,7 @@ internal sealed class CallReturnList
     public int First => _next[2 * _count] is int node && node < _count ? node : -1;
 
     /// <summary>The next operation that may be linearized, after the given candidate.</summary>
-    /// <returns>-1 if a remaining operation ends before the next candidate starts.</returns>
+    /// <returns>The next candidate, or -1 if it starts only after another remaining operation has ended.</returns>
     public int After(int operation)
     {
         int node = _next[operation];

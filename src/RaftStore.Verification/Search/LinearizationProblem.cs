@@ -7,10 +7,10 @@ namespace RaftStore.Verification.Search;
 /// <param name="From">The earliest time the operation can take effect: when it was sent or, if later, when the write that it observed was sent.</param>
 /// <param name="To">The latest time the operation can take effect: its response, or the first response that shows its effect.</param>
 /// <param name="Requirement">What the operation requires of the key's state before it takes effect.</param>
-/// <param name="RequiredValue">Identifies the value that a <see cref="RequiredKeyState.Value"/> or <see cref="RequiredKeyState.NotRevision"/> requirement
-/// refers to. Values are numbered from 1.</param>
+/// <param name="RequiredValue">The number of the value that the key must hold (<see cref="RequiredKeyState.Value"/>) or must not hold
+/// (<see cref="RequiredKeyState.NotRevision"/>). Values are numbered from 1.</param>
 /// <param name="Writes">The number that identifies the written value; 0 for a deletion and for an operation without effect.</param>
-/// <param name="Revision">The revision that the operation created if it is a write, otherwise the revision in its response; -1 if unknown.</param>
+/// <param name="Revision">The revision that a write created, or the revision in the response of any other operation; -1 if unknown.</param>
 internal readonly record struct RequiredOperation(
     KeyEvent Event, long From, long To, RequiredKeyState Requirement, int RequiredValue, int Writes, long Revision)
 {
@@ -28,18 +28,19 @@ internal enum OptionalWriteKind
 
 /// <summary>The search problem for one key: the operations for which the search must find an order. Immutable once built.</summary>
 /// <remarks>
-/// <para><b>Which writes the search can safely omit.</b> A write with an unknown outcome has certainly happened if a client saw its value. Once a client has
-/// seen a write's value, the write is treated as if it had completed at that moment. A write with an unknown outcome is called optional if no client saw its
-/// value. An optional write can be dropped from a valid order if an unconditional write overwrites it immediately. The search needs an optional write only if
-/// the very next operation depends on its effect. No client saw the value of an optional put, so a response can show only that the key exists or has changed.
-/// Only three requirements can make an operation depend on an optional put: <see cref="RequiredKeyState.Present"/>, <see cref="RequiredKeyState.NotRevision"/>,
-/// and a revision that no known write created. The search omits an optional put if every operation that could depend on it ended before the put was sent. An
-/// optional deletion can explain only an operation that found the key absent or changed, or the success of an optional put-if-absent.</para>
+/// <para><b>The search can safely omit some writes.</b> A write with an unknown outcome has certainly happened if a client saw its value. A write is treated as
+/// complete from the moment a client first sees its value. A write with an unknown outcome is called optional if no client saw its value. If an unconditional
+/// write directly follows an optional write, the order stays valid without the optional write. The search applies an optional write only if the very next
+/// operation depends on that write. Because no client saw an optional put's value, the only visible effect of the put is that the key exists or has changed. An
+/// operation can depend on an optional put only if it requires the key to exist (<see cref="RequiredKeyState.Present"/>), to have changed
+/// (<see cref="RequiredKeyState.NotRevision"/>), or to have a revision that no known write created. The search omits an optional put if every operation that
+/// could depend on it ended before the put was sent. An optional deletion is needed only before an operation that found the key absent or changed, or before an
+/// optional put-if-absent.</para>
 /// <para><b>Optional writes of one kind are interchangeable</b>: every deletion removes the key, and every optional put writes a value that no client saw.
 /// Optional writes of one kind differ only in their send times. The search misses no valid order by using the optional writes of each kind in the order they
 /// were sent. The search keeps one queue for each kind of optional write, and remembers only how many writes it has taken from each queue. A write conditional
-/// on a revision can take effect only while the key is at that revision. A key never returns to an earlier revision, so the search cannot apply a
-/// revision-conditional write twice, and does not count these writes.</para>
+/// on a revision can take effect only while the key is at that revision. A key never returns to an earlier revision, so a write that expects a revision cannot
+/// be applied twice. The search does not need to count the writes that expect a revision.</para>
 /// </remarks>
 internal sealed class LinearizationProblem
 {
@@ -69,8 +70,8 @@ internal sealed class LinearizationProblem
     /// <summary>The usable writes of each <see cref="OptionalWriteKind"/>, ordered by the time they were sent.</summary>
     public KeyEvent[][] Optional { get; }
 
-    /// <summary>The optional writes that are conditional on a revision. Each write is indexed by the number of the value that its condition expects the key to
-    /// hold.</summary>
+    /// <summary>The optional writes that are conditional on a revision. The dictionary's key is the number of the value that was written at the expected
+    /// revision.</summary>
     public Dictionary<int, KeyEvent[]> Conditional { get; }
 
     /// <summary>Whether there is any optional write.</summary>
@@ -82,7 +83,8 @@ internal sealed class LinearizationProblem
     /// <summary>The number of writes with an unknown outcome that were left out.</summary>
     public int Pruned { get; }
 
-    /// <summary>True if a response shows the effect of an operation that was not sent yet. No order can explain an effect that precedes its request.</summary>
+    /// <summary>True if a response shows the effect of an operation that was not sent yet. A history in which an effect precedes its request is never
+    /// linearizable.</summary>
     public bool ShowsTheFuture => Array.Exists(Operations, placed => placed.To < placed.From);
 
     /// <summary>The number of written values; they are numbered from 1.</summary>
@@ -195,8 +197,8 @@ internal sealed class LinearizationProblem
             .OrderBy(entry => entry.From)];
         optional =
         [
-            // A deletion's condition may name an unknown revision, created by a put whose value no client saw. Treat a deletion that expects an unknown
-            // revision as unconditional, which can only make the check more lenient.
+            // A conditional deletion may expect the revision of a put whose value no client saw. Treating a deletion that expects an unknown revision as
+            // unconditional can only make the check more lenient.
             [.. needed.Where(entry => entry is { Effect: KeyWriteEffect.Delete }
                 && (entry.Requirement != RequiredKeyState.Revision || facts.ValueOf(entry.SeenRevision) is null))],
             [.. needed.Where(entry => entry is { Effect: KeyWriteEffect.Write, Requirement: RequiredKeyState.Any })],

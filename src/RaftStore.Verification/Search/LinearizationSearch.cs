@@ -12,14 +12,15 @@ internal enum SearchOutcome
 /// <summary>Searches for an order of one key's operations that respects time and revisions and explains every response. The search uses Wing and Gong's
 /// algorithm with Lowe's undo list, and remembers the positions it has visited. An instance runs once.</summary>
 /// <remarks> Four pruning rules keep the search short. A read that matches the state is linearized at once and never reconsidered. A read does not change the
-/// key, so linearizing it as early as possible is safe. No value is written twice, so the search never overwrites a value that a remaining read still has to
-/// see. Writes with known revisions are ordered by revision, and the revision in a response determines between which of these writes the operation belongs. An
-/// optional write is tried only if the next operation does not match the current state (see <see cref="LinearizationProblem"/>). </remarks>
+/// key, so linearizing it as early as possible is safe. The search never overwrites a value that a remaining read must see, because no write could bring the
+/// value back. Writes with known revisions are ordered by revision, and other operations are placed between them according to the revisions in their responses.
+/// A write that may not have happened (an optional write) is tried only if the next operation contradicts the key's state (see
+/// <see cref="LinearizationProblem"/>). </remarks>
 internal sealed class LinearizationSearch
 {
-    /// <summary>The sequences of optional writes to try before an operation that does not match the state. Two writes in a row are enough, because one deletion
-    /// and one put can bring the key into any state. <c>ConditionalPut</c> and <c>ConditionalDelete</c> are writes that expect the key's current
-    /// revision.</summary>
+    /// <summary>The sequences of optional writes to try before an operation that does not match the state. No sequence needs more than two optional writes,
+    /// because one deletion and one put can bring the key into any state. <c>ConditionalPut</c> and <c>ConditionalDelete</c> stand for optional writes whose
+    /// condition expects the key's current revision.</summary>
     private static readonly OptionalWriteChoice[][] Chains =
     [
         [],
@@ -46,7 +47,7 @@ internal sealed class LinearizationSearch
     private int _knownNext;
     private int _last = -1;
 
-    /// <summary>The remaining operation that ends first; -1 if not computed yet. The cached value is valid only until the search has chosen the next
+    /// <summary>The remaining operation that ends first; -1 if not computed yet. This field must be recomputed each time the search chooses an
     /// operation.</summary>
     private int _firstEnd = -1;
 
@@ -80,7 +81,7 @@ internal sealed class LinearizationSearch
 
     public long Steps { get; private set; }
 
-    /// <summary>The furthest that the search got: the operations it linearized, and the operations it then tried without success.</summary>
+    /// <summary>The search's deepest dead end: the operations that were linearized, and the operations that could not be added next.</summary>
     public SearchDeadEnd Furthest { get; private set; } = new(0, [], default, [], []);
 
     public SearchOutcome Run()
@@ -141,10 +142,11 @@ internal sealed class LinearizationSearch
     }
 
     /// <summary>True if a read can be linearized now, without also trying it at a later position. A read that leaves the search state unchanged can always be
-    /// linearized at once. Linearizing a read can raise the minimum revision of the remaining writes, so the search may also have to try the read after those
-    /// writes. Moving a read past a write is impossible if the write has a known revision, or if the read saw a value. Only two cases require trying a read at
-    /// a later position. If a put has an unknown revision, a read may match again later, because the key may be deleted and recreated, or created and deleted.
-    /// A <see cref="RequiredKeyState.NotRevision"/> read may match again after any write with an unknown revision.</summary>
+    /// linearized at once. Linearizing a read can raise the lowest revision that later writes may have. If a read raises the lowest allowed revision, the
+    /// search may also have to try the read after some of the remaining writes. A read cannot be postponed past a write with a known revision, and a read that
+    /// saw a value cannot be postponed past any write. The search has to postpone a read in only two cases. First, if a put has an unknown revision, the key
+    /// may be deleted and recreated (or created and deleted), so the read may match the key's state a second time. Second, a failed revision condition
+    /// (<see cref="RequiredKeyState.NotRevision"/>) may still be explained after any write with an unknown revision.</summary>
     private bool MayBeForced(in RequiredOperation placed, in SearchState after) =>
         after == _state || placed.Revision < 0 || placed.Requirement is RequiredKeyState.Value
             || (placed.Requirement is RequiredKeyState.Absent or RequiredKeyState.Present && !_problem.HasPutOfUnknownRevision);
@@ -188,7 +190,7 @@ internal sealed class LinearizationSearch
             RequiredKeyState.Present => state.Value != SearchState.Absent,
             RequiredKeyState.Value => state.Value == placed.RequiredValue,
             RequiredKeyState.NotRevision => state.Value != placed.RequiredValue,
-            // No known write created the revision that the operation requires. Only a value whose revision is unknown can satisfy the requirement.
+            // No known write created the revision that the operation requires. The operation can match only if the key holds a value whose revision is unknown.
             RequiredKeyState.Revision => state.Value != SearchState.Absent && _problem.RevisionOf(state.Value) < 0
                 && (state.IsBound ? placed.Event.SeenRevision == state.MinRevision : placed.Event.SeenRevision >= state.MinRevision),
             _ => throw new ArgumentOutOfRangeException(nameof(operation), placed.Requirement, null),
@@ -377,7 +379,7 @@ internal sealed class LinearizationSearch
 /// <param name="Depth">The number of linearized operations.</param>
 /// <param name="Placed">The linearized operations, in order; empty if the history is too long to describe.</param>
 /// <param name="State">The key's state after the linearized operations.</param>
-/// <param name="Next">The operations that could come next in real-time order. Each of these operations contradicts the key's state.</param>
+/// <param name="Next">The operations that could come next in real-time order. At a dead end, every possible next operation contradicts the key's state.</param>
 /// <param name="Awaited">The remaining operations that saw the key's current value, and so must come before the next write.</param>
 internal sealed record SearchDeadEnd(
     int Depth, IReadOnlyList<KeyEvent> Placed, SearchState State, IReadOnlyList<KeyEvent> Next, IReadOnlyList<KeyEvent> Awaited)
@@ -391,6 +393,6 @@ internal sealed record SearchDeadEnd(
 
 /// <summary>Limits for one search.</summary>
 /// <param name="MaxSteps">Maximum steps.</param>
-/// <param name="MaxMemoryBytes">Maximum bytes of remembered positions.</param>
+/// <param name="MaxMemoryBytes">Maximum bytes for the cache of visited search positions.</param>
 /// <param name="IsOver">Returns whether the time is up.</param>
 internal sealed record SearchLimits(long MaxSteps, long MaxMemoryBytes, Func<bool> IsOver);

@@ -3,7 +3,7 @@ using System.Numerics;
 namespace RaftStore.Verification.Search;
 
 /// <summary>The visited positions of a search: which operations are linearized, and the key's state after them. The search never explores a position twice,
-/// because a position that led to no valid order once never will.</summary>
+/// because a second visit would reach the same dead ends.</summary>
 /// <remarks>The set of linearized operations is stored as a bitmap, and the cache compares whole bitmaps rather than only their hashes. Operations are
 /// linearized roughly in the order they were sent, so a position's bitmap usually begins with a long run of ones. To save memory, the cache omits a bitmap's
 /// leading words if they contain only ones.</remarks>
@@ -30,7 +30,7 @@ internal sealed class SearchCache(long maxBytes)
     /// <param name="placed">One bit per operation.</param>
     /// <param name="first">The index of the first operation that has not been linearized yet.</param>
     /// <param name="last">The highest index of any linearized operation; -1 if there is none.</param>
-    /// <returns>True if the position is new. If the cache is full, a new position is not stored.</returns>
+    /// <returns>True if the position is new. A full cache stores no further positions.</returns>
     public bool Add(ulong[] placed, int first, int last, in SearchState state, in OptionalWriteCounts use)
     {
         int from = first >> 6;

@@ -193,7 +193,7 @@ internal static class MemberCommand
         }
         catch (RaftStoreException)
         {
-            // The membership change has succeeded. If no node lists the members, the hint names the first endpoint.
+            // The membership change has succeeded. If the member list is unavailable, suggest joining through the first endpoint.
             return FirstEndpoint();
         }
 
@@ -253,7 +253,7 @@ internal static class MemberCommand
             return;
         }
 
-        // Only the leader knows which members are healthy. Without a leader, another node responds and the health is unknown.
+        // Only the leader knows which members are healthy. If there is no leader, the member list comes from another node, and the members' health is unknown.
         bool isFromLeader = IsFromLeader(cluster);
 
         // During a replacement, the old and the new member have the same name until the new member becomes a voter.

@@ -4,7 +4,8 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary>Zones and leader priorities in the output of <c>status</c> and <c>member list</c>. A column appears only if some member has a value.</summary>
+/// <summary>Zones and leader priorities in the output of <c>status</c> and <c>member list</c>. The zone and priority columns each appear only if some member
+/// has that setting.</summary>
 internal static class PlacementFormatter
 {
     public static string[] Headings(ClusterStatus? cluster) => Columns(cluster, "zone", "priority");

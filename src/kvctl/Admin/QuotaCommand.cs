@@ -11,7 +11,8 @@ internal static class QuotaCommand
     public static Command Create() =>
         new("quota", "Limits how much a prefix may store. docs/quotas.md says what counts.") { CreateSet(), CreateList(), CreateDelete() };
 
-    /// <summary>The higher of the byte usage and the key usage, in percent of the limit, rounded down. A limit of 0 counts as 100 %.</summary>
+    /// <summary>The higher of the byte usage and the key usage, in percent of the limit, rounded down. A quota with a limit of 0 is always reported as 100 %
+    /// used.</summary>
     public static long PercentOf(PrefixQuotaInfo quota)
     {
         return Math.Max(Percent(quota.UsedBytes, quota.MaxBytes), Percent(quota.UsedKeys, quota.MaxKeys));

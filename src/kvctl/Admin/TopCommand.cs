@@ -148,7 +148,7 @@ internal static class TopCommand
             number /= 1024;
         }
 
-        // The text has a fixed width, so that the columns do not move between refreshes.
+        // Pad the size to a fixed width, so that the columns do not move between refreshes.
         return string.Create(CultureInfo.InvariantCulture, $"{Math.Round(number, number < 10 && unit > 0 ? 1 : 0)} {Units[unit]}").PadRight("1023 MiB".Length);
     }
 }

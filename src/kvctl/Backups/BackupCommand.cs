@@ -84,7 +84,7 @@ internal sealed class BackupCommand
         return command;
     }
 
-    /// <summary>Opens the target and lists its files. Turns a failure into a message and an exit code.</summary>
+    /// <summary>Opens the backup location and lists its files. Turns a failure into a message and an exit code.</summary>
     private Task<int> RunAsync(Session session, Func<BackupArchive, BackupCatalog[], int> run, CancellationToken cancellationToken) => Task.Run(() =>
     {
         ParseResult parsed = session.Parsed;
@@ -205,7 +205,7 @@ internal sealed class BackupCommand
         }
         catch (BackupException) when (!archive.ListBackups(file.Cluster).Any(backup => string.CompareOrdinal(backup.Name, file.Name) <= 0))
         {
-            // A running node deleted this old backup file after the files were listed.
+            // The file is not damaged: a running node has just deleted it as an old backup.
             return true;
         }
     }
@@ -237,7 +237,7 @@ internal sealed class BackupCommand
         "the target holds backups of several clusters. Choose one with --source-cluster: " + string.Join(", ", catalogs.Select(catalog =>
             $"{catalog.Cluster} (last written at {ArchiveFile.Format(catalog.Backups.Concat(catalog.Changes).Max(file => file.Time))})")));
 
-    /// <summary>Parses a time. The time zone is required, because a guess could be off by hours.</summary>
+    /// <summary>Parses a time. The time must include a time zone, because guessing the zone could shift the time by hours.</summary>
     private static DateTime? ParseTime(string? text) => text is null ? null
         : text is [.., 'Z'] or [.., '+' or '-', _, _, ':', _, _]
             && DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.None, out DateTimeOffset time) ? time.UtcDateTime

@@ -21,7 +21,7 @@ internal enum BenchTarget
     /// <summary>etcd's gRPC API.</summary>
     Etcd,
 
-    /// <summary>A no-op HTTP endpoint. This target measures the overhead of the load generator and the HTTP server.</summary>
+    /// <summary>A no-op HTTP endpoint. Benchmarking the no-op endpoint measures the overhead of the load generator and the HTTP server.</summary>
     Null,
 }
 
@@ -49,7 +49,7 @@ internal sealed record BenchOptions
 
     public required int ValueBytes { get; init; }
 
-    /// <summary>The number of keys; 0 gives every write a new key.</summary>
+    /// <summary>The number of keys; if 0, every write creates a new key.</summary>
     public required long Keys { get; init; }
 
     /// <summary>The percentage of reads in a mixed workload.</summary>

@@ -25,7 +25,7 @@ internal static class BenchReport
         TablePrinter.Print(io, headings, results.Select(result => Cells(options, result)), optionalColumns);
     }
 
-    /// <summary>One line for each run with errors. The line counts the errors by kind.</summary>
+    /// <summary>One line for each run with errors. Each line shows how many errors of each kind occurred.</summary>
     public static IEnumerable<string> ErrorLines(IEnumerable<BenchResult> results) =>
         from result in results
         where result.Stats.Errors.Count > 0

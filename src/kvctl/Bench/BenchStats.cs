@@ -2,8 +2,8 @@ using System.Diagnostics;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>Counts the responses of a benchmark run. <paramref name="from"/> and <paramref name="until"/> are the <see cref="Stopwatch"/> timestamps at which
-/// the measurement starts and ends.</summary>
+/// <summary>Counts the responses of a benchmark run. The measurement lasts from the <see cref="Stopwatch"/> timestamp <paramref name="from"/> to the timestamp
+/// <paramref name="until"/>.</summary>
 /// <remarks>Recording is thread-safe. While clients run, read only <see cref="Succeeded"/> and <see cref="Failed"/>.</remarks>
 internal sealed class BenchStats(long from, long until)
 {
@@ -23,7 +23,7 @@ internal sealed class BenchStats(long from, long until)
     /// <summary>Latencies of successful writes that began during the measurement.</summary>
     public LatencyHistogram Writes { get; } = new();
 
-    /// <summary>Successful requests that ended during the measurement. The throughput is computed from this count.</summary>
+    /// <summary>Successful requests that ended during the measurement. The throughput is computed from the number of successful requests.</summary>
     public long Operations { get; private set; }
 
     /// <summary>Failed requests that began during the measurement, by label.</summary>

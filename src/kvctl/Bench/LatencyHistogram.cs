@@ -9,7 +9,7 @@ internal sealed class LatencyHistogram
     private const int SubBucketBits = 7;
     private const int SubBuckets = 1 << SubBucketBits;
 
-    /// <summary>2^42 ns is 73 minutes, longer than any request may take. Larger values are clamped to this limit.</summary>
+    /// <summary>2^42 ns is 73 minutes, longer than any request may take. Longer latencies are clamped to 2^42 ns.</summary>
     private const int MaxValueBits = 42;
 
     private readonly long[] _counts = new long[(MaxValueBits - SubBucketBits + 1) * SubBuckets];

@@ -17,7 +17,7 @@ internal sealed class RequestGenerator
     private long? _pendingKey;
 
     /// <param name="client">The client's number, so that clients with the same seed send different requests.</param>
-    /// <param name="sequence">The keys to write once each; null chooses keys at random.</param>
+    /// <param name="sequence">The source of key numbers if each key is written only once; null to choose keys at random.</param>
     public RequestGenerator(BenchOptions options, int client, KeyNumberAllocator? sequence)
     {
         _options = options;
@@ -37,7 +37,7 @@ internal sealed class RequestGenerator
             return null;
         }
 
-        // Changing the first bytes is enough to make each value unique.
+        // Randomizing a value's first eight bytes is enough to make the value unique.
         _random.NextBytes(_value.AsSpan(0, Math.Min(sizeof(long), _value.Length)));
         bool isWrite = _options.Workload == BenchWorkload.Put || (_options.Workload == BenchWorkload.Mixed && _random.Next(100) >= _options.ReadPercent);
         return new BenchRequest(string.Create(CultureInfo.InvariantCulture, $"{KeyPrefix}{number:D18}"), isWrite ? _value : null);
@@ -53,10 +53,10 @@ internal sealed class KeyNumberAllocator(long first, long end)
     private long _next = first;
 
     /// <summary> Allocates key numbers that no earlier run has used. Key numbers start at the Unix time in milliseconds, multiplied by 100,000. Key numbers
-    /// cannot collide with those of an earlier run, unless that run exceeded 100 million writes per second. The numbers fit in 18 digits until the year
+    /// cannot collide with those of an earlier run, unless that run exceeded 100 million writes per second. Key numbers fit in 18 digits until the year
     /// 2286.</summary>
     public static KeyNumberAllocator Unused() => new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 100_000, long.MaxValue);
 
-    /// <summary>The next number; null if there are no more.</summary>
+    /// <summary>The next key number; null if there are no more.</summary>
     public long? Take() => Interlocked.Increment(ref _next) - 1 is var taken && taken < end ? taken : null;
 }

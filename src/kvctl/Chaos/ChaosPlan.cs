@@ -45,7 +45,7 @@ internal sealed class ChaosPlan
     public void Add(ChaosNode node, FaultChange change) => _nodeFaults.Add((node, change));
 
     /// <summary>Injects all faults, on all nodes at the same time.</summary>
-    /// <returns>One line for each failure, and whether any fault was injected.</returns>
+    /// <returns>An error message for each failure, and a flag that is true if any fault was injected.</returns>
     public async Task<(IReadOnlyList<string> Failures, bool IsAnyDone)> ApplyAsync(RaftStoreClient client, CancellationToken cancellationToken)
     {
         List<(ChaosNode Node, FaultChange Change)> requests =

@@ -153,8 +153,8 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         return durationUs;
     }
 
-    /// <returns>False if the quota cannot be set, for example without the permission <c>settings</c>. Without a quota, the report says that quotas were not
-    /// checked.</returns>
+    /// <returns>False if the quota cannot be set, for example without the permission <c>settings</c>. If no quota could be set, the report says that quotas
+    /// were not checked.</returns>
     private async Task<bool> TrySetQuotaAsync(CancellationToken cancellationToken)
     {
         try

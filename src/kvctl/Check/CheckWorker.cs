@@ -118,7 +118,7 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckContext load, in
 /// <summary>The state that the clients of a check share. Thread-safe.</summary>
 internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeConnection> nodes, Stopwatch clock)
 {
-    /// <summary>The number of keys in a shard. Each key of a shard is created once, and a list request reads one shard.</summary>
+    /// <summary>The number of keys in a shard. A shard is a prefix that one list request reads, and whose keys are each created only once.</summary>
     private const int ShardSize = 50;
 
     private readonly string[] _registers = [.. Enumerable.Range(0, options.Keys)
@@ -140,7 +140,7 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
     /// full.</summary>
     public bool IsFull => Volatile.Read(ref _turns) > options.MaxOperations;
 
-    /// <summary>Called when <see cref="IsFull"/> becomes true. The callback may run more than once.</summary>
+    /// <summary>Called when <see cref="IsFull"/> becomes true. A full history may trigger the callback more than once.</summary>
     public Action? OnFull { get; set; }
 
     /// <summary>The number of successful operations so far.</summary>
@@ -150,7 +150,7 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
 
     public long Unknown => Volatile.Read(ref _unknown);
 
-    /// <summary>How many keys the clients have tried to create under the prefixes that list requests read.</summary>
+    /// <summary>How many keys the clients have tried to create in all shards together.</summary>
     public int Members => Volatile.Read(ref _members);
 
     /// <summary>Waits. Returns early, without an exception, if <c>stop</c> is cancelled.</summary>

@@ -18,7 +18,7 @@ internal sealed class CoordinationCheck
 
     private readonly long _quotaBytes;
 
-    /// <param name="hasQuota">True if the quota clients' prefix has a quota. See <see cref="QuotaPrefixOf"/> for the prefix, and
+    /// <param name="hasQuota">True if a quota was set on the prefix that the quota clients write to. See <see cref="QuotaPrefixOf"/> for the prefix, and
     /// <see cref="QuotaWorker.MaxBytesOf"/> for the quota's size.</param>
     public CoordinationCheck(CheckRunOptions options, CheckContext load, bool hasQuota = false)
     {
@@ -86,7 +86,7 @@ internal sealed class CoordinationCheck
 
 /// <summary>The result of checking leases, sessions, locks and quotas.</summary>
 /// <param name="RuleViolations">The first few violations of each rule.</param>
-/// <param name="Counts">Counts of the checked items. Each count has a JSON name and a display label.</param>
+/// <param name="Counts">How many items of each kind were checked. Each count has a JSON name and a display label.</param>
 /// <param name="Unchecked">The features ("leases", "sessions", "locks", "quotas") that no client could use.</param>
 internal sealed record CoordinationResult(
     IReadOnlyList<RuleViolation> RuleViolations, IReadOnlyList<(string Name, string Label, int Count)> Counts, IReadOnlyList<string> Unchecked);

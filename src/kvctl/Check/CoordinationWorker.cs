@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Check;
 /// thread-safe.</summary>
 internal abstract class CoordinationWorker(CheckContext load, int seed)
 {
-    /// <summary>The pause before each request. The pause limits these clients to a small share of the load.</summary>
+    /// <summary>The pause before each request. Pausing keeps the coordination clients' share of the load small.</summary>
     private static readonly TimeSpan RequestDelay = TimeSpan.FromMilliseconds(20);
 
     private int _node;
@@ -54,7 +54,7 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
     protected static long IdOf(JsonElement json, string name) => long.Parse(json.GetProperty(name).ToString(), CultureInfo.InvariantCulture);
 
     /// <summary>Sends a request once. A request in flight is not cancelled when the run stops.</summary>
-    /// <exception cref="OperationCanceledException">The run is over, and nothing was sent.</exception>
+    /// <exception cref="OperationCanceledException">The run ended before the request was sent.</exception>
     protected async Task<CoordinationCall> SendAsync(Request request, CancellationToken stop)
     {
         await Task.Delay(RequestDelay, stop);
@@ -65,7 +65,7 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
 
         using HttpRequestMessage message = new(request.Method, FormattableString.Invariant(request.Target));
 
-        // Every write has a body, so that the HTTP handler never resends the write automatically.
+        // Give every write a body, because the HTTP handler may automatically resend a request that has none.
         message.Content = request.Method == HttpMethod.Get ? null : new StringContent(request.Body, Encoding.UTF8, "application/json");
         foreach ((string name, string value) in request.Headers)
         {
@@ -106,7 +106,7 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
         return load.Nodes[_node];
     }
 
-    /// <summary>What to send, and how to read the response.</summary>
+    /// <summary>An HTTP request, and the way to interpret its response.</summary>
     protected sealed record Request(CallKind Kind, HttpMethod Method, FormattableString Target, string Body = "")
     {
         public IReadOnlyList<(string Name, string Value)> Headers { get; init; } = [];

@@ -41,7 +41,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     /// <summary>The error if the script failed to inject the first fault; otherwise null.</summary>
     public string? Refusal { get; private set; }
 
-    /// <summary>Cancelled as soon as <see cref="Refusal"/> is set.</summary>
+    /// <summary>Cancelled as soon as the script fails to inject the first fault; see <see cref="Refusal"/>.</summary>
     public CancellationToken Aborted => _aborted.Token;
 
     /// <inheritdoc/>
@@ -147,8 +147,8 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         Now = null;
     }
 
-    /// <summary>Picks a random minority of the nodes. For a failover, the minority includes the leader. A <see cref="FaultKind.Grey"/> fault delays only the
-    /// leader's messages. A connection reset affects the leader and one other node.</summary>
+    /// <summary>Picks a random minority of the nodes. For a failover fault, the leader is always among the picked nodes. A <see cref="FaultKind.Grey"/> fault
+    /// delays only the leader's messages. A connection reset affects the leader and one other node.</summary>
     private (NodeConnection[] Victims, NodeConnection[] Others) DrawVictims(FaultKind kind)
     {
         NodeConnection[] shuffled = [.. nodes];

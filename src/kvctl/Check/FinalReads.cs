@@ -3,14 +3,14 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>After the clients have stopped, reads every key on every node and compares the nodes' states. Waits, with a timeout, for nodes that are not ready
-/// yet. Not thread-safe.</summary>
+/// <summary>After the clients have stopped, reads every key on every node and compares the nodes' states. If a node is not ready yet, the check waits for it
+/// until a timeout expires. Not thread-safe.</summary>
 internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> nodes)
 {
     /// <summary>The total timeout for reading the keys and comparing the states.</summary>
     public static readonly TimeSpan MaxTime = TimeSpan.FromSeconds(60);
 
-    /// <summary>The timeout after Ctrl-C. The timeout is short enough for the command to delete the run's keys and exit within a minute.</summary>
+    /// <summary>The timeout after Ctrl-C. An interrupted command must exit within a minute, and still needs time to delete the run's keys.</summary>
     public static readonly TimeSpan MaxInterruptedTime = TimeSpan.FromSeconds(15);
 
     /// <summary>How many keys to read on each node, at most.</summary>

@@ -24,7 +24,7 @@ internal sealed class LeaderHistory
         }
     }
 
-    /// <summary>Records the leader and term from the headers of a response. An argument is null if its header is missing.</summary>
+    /// <summary>Records the leader and term from the headers of a response. The leader or the term is null if the response lacks that header.</summary>
     public void Learn(string? leader, string? term, long nowUs)
     {
         if (string.IsNullOrEmpty(leader) || !long.TryParse(term, NumberStyles.None, CultureInfo.InvariantCulture, out long number)

@@ -25,7 +25,7 @@ internal sealed class MirrorCheck : IDisposable
     private int _starts;
     private int _comparisons;
 
-    /// <param name="nodes">The members of the source.</param>
+    /// <param name="nodes">The members of the source cluster.</param>
     public MirrorCheck(Session session, CheckRunOptions options, IEnumerable<CheckTargetNode> nodes)
     {
         byte[] prefix = Session.KeyBytes("prefix", options.Prefix);
@@ -101,7 +101,8 @@ internal sealed class MirrorCheck : IDisposable
         }
         catch (Exception e) when (e is MirrorException or EtcdException or OperationCanceledException)
         {
-            // The mirror was fenced or aborted, or a fault kept it from starting. If mirroring never succeeds, EndAsync reports an error.
+            // The mirror lost its ownership of the checkpoint, was aborted, or could not start because of a fault. If mirroring never succeeds, EndAsync
+            // reports an error.
         }
     }
 

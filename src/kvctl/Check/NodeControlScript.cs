@@ -47,7 +47,7 @@ internal static class NodeControlScript
             }
             catch (Win32Exception exception) when (exception.NativeErrorCode == ExecFormatError)
             {
-                // A shell would run a file without a shebang line as a shell script, so fall back to bash.
+                // The script has no shebang line. Run the script with bash, as a shell would.
             }
         }
 

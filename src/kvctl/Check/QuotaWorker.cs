@@ -4,8 +4,8 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Puts, moves and deletes keys under a prefix whose quota is too small to hold all the keys. After each write, the worker reads the quota's usage,
-/// and lists the prefix at the same revision.</summary>
+/// <summary>A client that writes, moves and deletes keys under a prefix. The prefix's quota is too small to hold all the keys. After each write, the worker
+/// reads the quota's usage, and lists the prefix at the same revision.</summary>
 /// <param name="number">The client's number, which gives each client its own range of sequence numbers.</param>
 internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, int number) : CoordinationWorker(load, seed)
 {

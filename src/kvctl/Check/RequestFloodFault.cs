@@ -6,8 +6,8 @@ using RaftStore.Verification.Coordination;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>The fault <c>flood</c>: a greedy client that overloads nodes with large transactions and lists. Each transaction creates a key of its own, so
-/// the check can tell afterwards whether a refused write was applied.</summary>
+/// <summary>Implements the <c>flood</c> fault, in which a greedy client overloads nodes with large transactions and list requests. Each transaction creates a
+/// key of its own, so the check can tell afterwards whether a refused write was applied.</summary>
 internal sealed class RequestFloodFault(CheckRunOptions options, Stopwatch clock)
 {
     /// <summary>The client's timeout exceeds a node's default timeout, so that the client receives the node's refusal.</summary>
@@ -22,13 +22,12 @@ internal sealed class RequestFloodFault(CheckRunOptions options, Stopwatch clock
 
     private readonly string _prefix = $"{options.Prefix}{CoordinationCheck.Folder}flood/";
 
-    /// <summary>The keys of the writes with a known outcome: true if acknowledged, false if refused.</summary>
+    /// <summary>Maps a write's key to true if the write was acknowledged, or to false if it was refused.</summary>
     private readonly ConcurrentDictionary<string, bool> _outcomes = [];
 
     private long _sent;
 
-    /// <summary>The number of 1 MiB transactions in flight. The default number is enough to overflow a node's parse queue and write queue (96 MiB
-    /// each).</summary>
+    /// <summary>The number of 1 MiB transactions in flight. By default, the transactions overflow a node's parse queue and write queue (96 MiB each).</summary>
     public int WritersPerNode { get; init; } = 256;
 
     /// <summary>The lists in flight.</summary>
@@ -48,8 +47,8 @@ internal sealed class RequestFloodFault(CheckRunOptions options, Stopwatch clock
         }));
     }
 
-    /// <summary>Compares the responses with the keys that exist, and adds the findings to a result. Call this method only after all floods have
-    /// ended.</summary>
+    /// <summary>Checks the responses to the flood's writes against the keys that now exist, and adds the findings to the given result. Call this method only
+    /// after all floods have ended.</summary>
     public async Task<CoordinationResult> EvaluateAsync(RaftStoreClient client, CoordinationResult others)
     {
         if (_sent == 0)
@@ -106,7 +105,7 @@ internal sealed class RequestFloodFault(CheckRunOptions options, Stopwatch clock
         return await connection.SendAsync(request) is (true, _);
     }
 
-    /// <summary>Sends two arrays without copying them.</summary>
+    /// <summary>An HTTP body that consists of two byte arrays, which are sent without being copied.</summary>
     private sealed class ConcatenatedHttpContent(byte[] head, byte[] tail) : HttpContent
     {
         protected override async Task SerializeToStreamAsync(Stream stream, TransportContext? context)

@@ -31,13 +31,13 @@ internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDict
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
-            // Do not throw: the result below says why the last attempt failed.
+            // On cancellation, return a result that says why the last comparison failed.
         }
 
         return new StateComparison(null, 0, new Dictionary<string, string>(), problem);
     }
 
-    /// <summary>Returns a result that takes into account the members whose state was not compared. If a voter was skipped, the states cannot be reported as
+    /// <summary>Adjusts the result for members that were left out of the comparison. If a voter was left out, the result never says that all states are
     /// equal.</summary>
     public StateComparison Without(IReadOnlyList<SkippedMember> skipped)
     {

@@ -91,7 +91,7 @@ internal static class ContextCommand
         return command;
     }
 
-    /// <summary>Creates a command that changes one context. The <paramref name="change"/> callback returns the message to print.</summary>
+    /// <summary>Creates a command that changes one context. The command prints the message that the <paramref name="change"/> callback returns.</summary>
     private static Command CreateChange(string verb, string description, Func<ContextFile, string, string> change)
     {
         Argument<string> name = Name();

@@ -15,7 +15,8 @@ internal static class ClusterChecks
     /// <summary>The maximum lag, in entries. Even under load, a healthy follower lags by only a few batches.</summary>
     private const long MaxLag = 10_000;
 
-    /// <summary>A prefix counts as nearly full when it uses this percentage of its quota. The alert rule uses the same threshold.</summary>
+    /// <summary>A prefix counts as nearly full when it uses this percentage of its quota. The Prometheus alert for nearly full prefixes uses the same
+    /// threshold.</summary>
     private const int NearlyFullPercent = 90;
 
     private const int MaxNamedPrefixes = 5;
@@ -196,7 +197,8 @@ internal static class ClusterChecks
             .OrderByDescending(same => same.Key).ToArray() is [var highest, _, ..]
             ? string.Create(CultureInfo.InvariantCulture, $" The highest leader priority is {highest.Key}, on {string.Join(", ", highest)}.") : "";
 
-    /// <summary>The newest backup may be two intervals old, because a backup takes time and a leader change may interrupt it.</summary>
+    /// <summary>Checks the age of the newest backup. An age of up to twice the backup interval is acceptable, because a backup takes time and a leader change
+    /// may interrupt it.</summary>
     private static Finding BackupAge(NodeDiagnostics[] nodes, DateTime now)
     {
         const string Advice = "Look for the reason in the leader's log. Meanwhile, run kvctl snapshot save.";
@@ -210,8 +212,8 @@ internal static class ClusterChecks
         return age.TotalMilliseconds > 2.0 * newest.IntervalMs ? Finding.Error($"{found}, which is over twice the interval.", Advice) : Finding.Ok($"{found}.");
     }
 
-    /// <summary>Finds broken links between members that the leader can still reach. A broken link between followers does no harm until the leader
-    /// fails.</summary>
+    /// <summary>Finds pairs of members that cannot reach each other, although the leader can reach both. A broken link between followers does no harm until the
+    /// leader fails.</summary>
     private static IEnumerable<Finding> CutLinks(ClusterView view)
     {
         MemberRow[] healthy = [.. view.Rows.Where(row => row.Member is { Healthy: true, ReadReplica: not true })];

@@ -24,7 +24,8 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
         MemberRow[] reachable = [.. view.Rows.Where(row => row.Status is not null)];
 
         // Ask each member for its state hashes at two log indexes. In an idle cluster, all members can report their state hash at the highest applied index.
-        // For a busy cluster, use an earlier index: members keep their recent state hashes at every 1,000th index.
+        // In a busy cluster, the members can be compared only at an earlier index. Each member remembers its state hash at recent indexes that are multiples of
+        // 1,000.
         long[] indexes = [.. new[] { reachable.Max(row => row.Status!.AppliedIndex as long?), reachable.Min(row => row.Status!.StateHash?.Index) }
             .OfType<long>().Distinct()];
         NodeDiagnostics[] nodes = await Task.WhenAll(reachable.Select(async row => new NodeDiagnostics(row.Name ?? row.Address!, row.Endpoint!, row.Status!)

@@ -73,8 +73,8 @@ internal static class DebugCommand
         return ExitCode.Ok;
     }
 
-    /// <summary>Removes the backup location and the last backup error from a node's diagnostics. The location and the error text come from outside RaftStore,
-    /// and may quote credentials or a signed URL.</summary>
+    /// <summary>Removes the backup location and the last backup error from a node's diagnostics. A backup location or a backup error may contain credentials or
+    /// a signed URL.</summary>
     private static NodeDiagnostics Redact(NodeDiagnostics node)
     {
         return node.Backups.Body is not { } backups ? node

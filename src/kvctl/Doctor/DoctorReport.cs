@@ -26,7 +26,7 @@ internal sealed class DoctorReport(ClusterDiagnostics cluster)
     public IReadOnlyList<Finding> Findings { get; } =
         [.. Checks.SelectMany(check => Shown([.. check.Run(cluster)]).Select(finding => finding with { Check = check.Name }))];
 
-    /// <summary>The highest severity. Skipped checks do not count.</summary>
+    /// <summary>The highest severity of any finding, ignoring skipped checks.</summary>
     public Severity Verdict => Findings.Max(finding => finding.Severity == Severity.Skipped ? Severity.Ok : finding.Severity);
 
     /// <summary>The findings as one line of JSON.</summary>

@@ -16,10 +16,11 @@ internal static class NodeChecks
     /// <summary>Warn at this fraction of a limit, so that the operator has time to react.</summary>
     private const double HighUse = 0.8;
 
-    /// <summary>The threshold for memory is higher, because a busy node with a full store is expected to use most of its budget.</summary>
+    /// <summary>Memory has a higher warning threshold than other resources, because a busy node with a full store is expected to use most of its
+    /// budget.</summary>
     private const double HighMemoryUse = 0.95;
 
-    /// <summary>Warn if one client has this many requests queued. Shorter queues are normal during bursts.</summary>
+    /// <summary>Warn if one client has this many requests queued. A few queued requests are normal during a burst.</summary>
     private const int ManyQueued = 10;
 
     /// <summary>NTP keeps clocks within milliseconds, so a clock that is off by this much is not synchronized.</summary>

@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Doctor;
 internal readonly record struct NodeHttpResponse<T>(T? Body, int Status)
     where T : class
 {
-    /// <summary>A short reason for the failure. The reason never includes text from the node's response.</summary>
+    /// <summary>A short reason for the failure. The failure reason never quotes text from the node's response.</summary>
     public string Failure => Status switch
     {
         0 => "no valid response",
@@ -19,7 +19,7 @@ internal readonly record struct NodeHttpResponse<T>(T? Body, int Status)
     };
 }
 
-/// <summary>Sends GET requests to single nodes, without retries. A failure is a result, not an exception. Thread-safe.</summary>
+/// <summary>Sends GET requests to single nodes, without retries. A failed request returns a result instead of throwing. Thread-safe.</summary>
 internal sealed class NodeDiagnosticsClient(Session session) : IDisposable
 {
     /// <summary>The size limit of a response. The largest response, the metrics, is far below 1 MiB.</summary>

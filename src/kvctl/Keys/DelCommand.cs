@@ -54,8 +54,8 @@ internal static class DelCommand
         return result.Deleted > 0 ? ExitCode.Ok : ExitCode.NotFound;
     }
 
-    /// <summary>Deletes a prefix in one request if the server allows it, otherwise page by page in key order. Each page is listed afresh instead of from a
-    /// cursor, so neither compaction nor concurrent writes can make the deletion stop early.</summary>
+    /// <summary>Deletes a prefix in one request if the server allows it, otherwise page by page in key order. Each page is listed without a cursor, so neither
+    /// compaction nor concurrent writes can end the deletion early.</summary>
     public static async Task<DeleteResult> DeletePrefixAsync(Session session, byte[] prefix, CancellationToken cancellationToken)
     {
         KeyRange everything = KeyRange.Prefix(prefix);
@@ -75,12 +75,12 @@ internal static class DelCommand
                     cancellationToken: cancellationToken);
                 bool isLast = page.Entries.Count < 2 || (page.Cursor is null && pageSize == ListOptions.MaxPageSize);
 
-                // Delete all keys of the page except the last, which is left for the next request. A range's end is exclusive, so including the last key would
-                // mean appending a byte to it, which could exceed the key size limit.
+                // Delete all keys of the page except the last, which is left for the next request. To include the last key, the range's exclusive end would
+                // have to be one byte longer than that key, and could exceed the key size limit.
                 KeyRange batch = isLast ? everything : KeyRange.Between(page.Entries[0].Key, page.Entries[^1].Key);
                 if (await TryDeleteAsync(session.Client, batch, cancellationToken) is not { } result)
                 {
-                    // The page has more keys than the cluster allows in one deletion.
+                    // The cluster refused to delete so many keys at once, so halve the page size.
                     pageSize = Math.Max(2, pageSize / 2);
                     continue;
                 }

@@ -104,7 +104,8 @@ internal static class HistoryCommand
         return count > 0 ? ExitCode.Ok : ExitCode.NotFound;
     }
 
-    /// <summary>Lists a key's versions, newest first, by reading at earlier revisions. Stops at a missing key or a compacted revision.</summary>
+    /// <summary>Lists a key's versions, newest first, by reading at earlier revisions. The listing ends when the key has no earlier version, or when the
+    /// earlier revisions have been compacted.</summary>
     private static async IAsyncEnumerable<HistoryEntry> WalkAsync(Session session, ReadOnlyMemory<byte> key,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {

@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// <summary>Runs another kvctl command in this process, and returns its exit code.</summary>
 internal delegate Task<int> KvctlRunner(string[] args, CommandIo io, CancellationToken cancellationToken);
 
-/// <summary>A command of <c>kvctl cluster</c> failed. The message says why, and what to do.</summary>
+/// <summary>A command of <c>kvctl cluster</c> failed. The exception's message gives the cause and a remedy.</summary>
 internal sealed class ClusterException(string message, int code = 1) : Exception(message)
 {
     /// <summary>The exit code: 2 if the command was refused before it did anything, else 1.</summary>
@@ -77,8 +77,7 @@ internal static class ClusterCommand
     private static async Task<int> RunAsync(
         ParseResult parsed, KvctlRunner kvctl, Func<ClusterManager, ParseResult, Task> run, CancellationToken cancellationToken)
     {
-        // Yield, so that this method returns its task to System.CommandLine before the work starts. Without the yield, System.CommandLine would not wait for
-        // the cleanup after Ctrl-C.
+        // System.CommandLine waits for the cleanup after Ctrl-C only if it already has this method's task. Yield to return the task before the work starts.
         await Task.Yield();
         int signalCode = InterruptedCode;
         using var terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => signalCode = TerminatedCode);

@@ -17,7 +17,7 @@ internal sealed partial class ClusterDirectory(string root)
 {
     public const int DefaultBasePort = 7400;
 
-    /// <summary>How much of the end of a log is read: enough for the 200 lines that <c>logs</c> shows.</summary>
+    /// <summary>How many bytes to read from the end of a log file: enough for the 200 lines that <c>kvctl cluster logs</c> shows.</summary>
     private const int MaxTailBytes = 1 << 20;
 
     public string Root => root;

@@ -9,7 +9,8 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// <summary>Carries out one command of <c>kvctl cluster</c>. Failures are thrown as <see cref="ClusterException"/>.</summary>
 internal sealed class ClusterManager
 {
-    /// <summary><c>kvctl check</c> sets this variable to the target node's address, so that faults never hit a same-named node of another cluster.</summary>
+    /// <summary><c>kvctl check</c> sets this variable to the target node's address, so that a fault never hits another cluster's node with the same
+    /// name.</summary>
     private const string NodeAddressVariable = "RAFTSTORE_NODE_ADDRESS";
 
     private const int MaxNodes = 9;
@@ -27,11 +28,11 @@ internal sealed class ClusterManager
     private readonly CancellationToken _cancellation;
     private readonly ClusterDirectory _cluster;
 
-    /// <summary>The commands that hints tell the user to run: plain kvctl, <c>kvctl cluster</c>, and <c>kvctl cluster</c> with <c>DATA_DIR</c> set to this data
-    /// directory if necessary.</summary>
+    /// <summary>The command names to print in hints. The three names invoke kvctl, <c>kvctl cluster</c>, and <c>kvctl cluster</c> for this data directory (with
+    /// <c>DATA_DIR</c> set if necessary).</summary>
     private readonly string _kvctlName, _commandName, _self;
 
-    /// <summary>The nodes that <c>up</c> has started; null unless <c>up</c> is running.</summary>
+    /// <summary>The nodes that <c>kvctl cluster up</c> has started so far; null during other commands.</summary>
     private List<int>? _started;
 
     public ClusterManager(CommandIo io, KvctlRunner kvctl, CancellationToken cancellationToken)
@@ -266,10 +267,11 @@ internal sealed class ClusterManager
         await CreateJoinTokenAsync(node);
         string oldData = _cluster.Data(node) + ".replaced";
 
-        // An earlier attempt to replace the node may have completed this step already.
+        // An earlier attempt to replace the node may already have replaced the member and moved its data aside.
         if (!File.Exists(_cluster.RunFile(node, "joins")) || !Directory.Exists(oldData))
         {
-            // The old node is killed only after the cluster has accepted the replacement. --force is needed because the old node may still be running.
+            // The old node is killed only after the cluster has accepted the replacement. The --force option is needed because the old node may still be
+            // running.
             // A read replica needs no "member replace", because the new replica replaces the old member when it joins.
             string[] replace = ["--timeout", "30s", "member", "replace", $"n{node}", "--peer", _cluster.PeerAddress(node), "--force"];
             _ = (_cluster.IsReadReplica(node) ? "" : await QueryAsync(replace))
@@ -354,7 +356,7 @@ internal sealed class ClusterManager
                 """);
         }
 
-        // Detect nodes that were removed with 'kvctl member remove'. The only local evidence of a removal is a line in the node's log.
+        // Detect nodes that were removed with 'kvctl member remove'. On this machine, only a line in the node's log shows that the node was removed.
         foreach (int node in _cluster.Nodes.Where(node =>
             _cluster.Find(node) is null && _cluster.Tail(node, 5).Contains("was removed from its cluster", StringComparison.Ordinal)))
         {
@@ -435,8 +437,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Fails if another program listens on a port of a stopped node. If another program had a node's port, kvctl would mistake that program for the
-    /// node.</summary>
+    /// <summary>Fails if another program listens on a port of a stopped node. Without this check, kvctl could mistake another program for the node.</summary>
     private async Task RequireFreePortsAsync(params int[] nodes)
     {
         foreach (int port in nodes.Where(node => _cluster.Find(node) is null).SelectMany(node => new[] { _cluster.ClientPort(node), _cluster.PeerPort(node) }))
@@ -513,7 +514,7 @@ internal sealed class ClusterManager
         return WaitForExitAsync(StopTimeout, nodes);
     }
 
-    /// <summary>Waits until the nodes have exited, and kills any node that still runs after the timeout. Ctrl-C does not end the wait.</summary>
+    /// <summary>Waits until the nodes have exited, and kills any node that still runs after the timeout. Ctrl-C does not interrupt this method.</summary>
     private async Task WaitForExitAsync(TimeSpan timeout, params int[] nodes)
     {
         var waited = Stopwatch.StartNew();

@@ -35,7 +35,7 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
         using Process process = Process.Start(start)!;
         if (start.RedirectStandardOutput)
         {
-            // Wait for the pipe to close. The shell script closes the pipe only after it has started to ignore signals from the terminal.
+            // Wait until the launch script closes its standard output. The script closes its output only once it is ignoring signals from the terminal.
             process.StandardOutput.ReadToEnd();
         }
 

@@ -8,14 +8,14 @@ internal static class ChildProcess
     /// <summary>If a signal kills a process, the exit code is this number plus the signal number.</summary>
     private const int SignalExitCodeBase = 128;
 
-    /// <summary>The delay between Ctrl-C and SIGTERM. The terminal sends Ctrl-C to the child too.</summary>
+    /// <summary>How long to wait after Ctrl-C before sending SIGTERM to the child. The terminal sends Ctrl-C to the child too.</summary>
     private static readonly TimeSpan InterruptGracePeriod = TimeSpan.FromSeconds(20);
 
     /// <summary>The time between SIGTERM and SIGKILL.</summary>
     private static readonly TimeSpan TerminateGracePeriod = TimeSpan.FromSeconds(5);
 
-    /// <summary>How often descendants are recorded. Descendants must be recorded in advance: on Ctrl-C, a child shell exits at once, and its children can no
-    /// longer be found.</summary>
+    /// <summary>How often to record the child's descendant processes. Descendants must be recorded in advance: on Ctrl-C, a child shell exits at once, and its
+    /// children can no longer be found.</summary>
     private static readonly TimeSpan ScanPeriod = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);

@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Locks;
 /// <summary><c>lock NAME [-- COMMAND]</c> and <c>elect NAME VALUE</c>.</summary>
 internal static class LockCommand
 {
-    /// <summary>After this time, the command prints what it is waiting for.</summary>
+    /// <summary>How long the command waits silently before it prints what it is waiting for.</summary>
     private static readonly TimeSpan NoticeDelay = TimeSpan.FromSeconds(2);
 
     /// <summary>The errno for a file that does not exist.</summary>

@@ -14,7 +14,7 @@ internal sealed partial class ProcessTree(Process root)
     /// <summary>The start time protects against reused process ids.</summary>
     private readonly HashSet<(int Id, string Started)> _seen = [];
 
-    /// <summary>True while the root or a recorded descendant runs.</summary>
+    /// <summary>True while the program or any of its known descendants is running.</summary>
     public bool IsRunning => FindRunning().Count > 0;
 
     /// <summary>Records the descendants that run now.</summary>

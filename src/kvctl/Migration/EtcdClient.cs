@@ -4,7 +4,7 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>A store with etcd's API. The mirror's randomized test uses a simulated implementation.</summary>
+/// <summary>A store with etcd's API. The mirror's randomized test implements this interface with a simulated store.</summary>
 internal interface IEtcdClient
 {
     /// <summary>The endpoints, for messages.</summary>
@@ -32,7 +32,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
 
     private readonly GrpcChannel[] _channels = [.. endpoints.Select(access.Connect)];
 
-    /// <summary>Null until the user has logged in.</summary>
+    /// <summary>The headers that authenticate each call; null until the user has logged in.</summary>
     private Metadata? _headers;
     private int _current;
     private ulong _clusterId = access.ClusterId;
@@ -93,7 +93,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
     /// <summary>Sends the next call to the next endpoint.</summary>
     public void FailOver() => _current = (_current + 1) % _channels.Length;
 
-    /// <summary>Opens a stream and uses it until <paramref name="use"/> returns. A stream that breaks is opened again.</summary>
+    /// <summary>Opens a gRPC stream, and passes it to the <paramref name="use"/> callback. A stream that breaks is opened again.</summary>
     /// <exception cref="EtcdException">As for <see cref="CallAsync"/>.</exception>
     public Task<TResult> StreamAsync<TRequest, TResponse, TResult>(
         Method<TRequest, TResponse> method, Func<AsyncDuplexStreamingCall<TRequest, TResponse>, Task<TResult>> use, CancellationToken cancellationToken)
@@ -161,7 +161,8 @@ internal sealed class EtcdException(string message, StatusCode code) : Exception
     /// <summary>True if the response came from a cluster other than the expected one.</summary>
     public bool IsWrongCluster { get; init; }
 
-    /// <summary>True if the caller is not authenticated, or lacks a permission. etcd reports a missing or wrong login as an invalid argument.</summary>
+    /// <summary>True if the caller is not authenticated, or lacks a permission. The error text is checked too, because etcd reports a missing or wrong login as
+    /// an invalid argument.</summary>
     public bool IsDenied => Code is StatusCode.PermissionDenied or StatusCode.Unauthenticated
         || Message.Contains("user name is empty", StringComparison.Ordinal) || Message.Contains("authentication failed", StringComparison.Ordinal);
 }

@@ -15,7 +15,7 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
     /// <summary>The token to send if there is no <see cref="User"/>; null for none.</summary>
     public string? Token { get; init; }
 
-    /// <summary>The expected cluster id; 0 for the first cluster that responds.</summary>
+    /// <summary>The expected cluster id; 0 to accept the first cluster that responds.</summary>
     public ulong ClusterId { get; init; }
 
     /// <summary>The longest response to accept, in bytes; null for any.</summary>

@@ -6,11 +6,11 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Migration;
 
 /// <summary>Copies an etcd cluster into another store, mirrors changes until the cutover, and then compares both stores.</summary>
-/// <remarks>Locks and elections order their waiters by create revision. To preserve the order of waiters, the import creates the keys of each directory in
-/// their original order. A key's directory is its prefix up to the last slash.</remarks>
+/// <remarks>Locks and elections order their waiters by create revision. To keep the waiters of a lock or an election in order, the import creates the keys of
+/// each directory in their original order. A key's directory is its prefix up to the last slash.</remarks>
 internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient target, EtcdKeyRange range, LeaseMirror leases)
 {
-    /// <summary>Keys in one transaction; etcd's limit is 128 operations.</summary>
+    /// <summary>The maximum number of keys per transaction; etcd allows at most 128 operations.</summary>
     private const int MaxBatchKeys = 100;
 
     /// <summary>How many groups of directories are copied at the same time.</summary>
@@ -18,7 +18,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
 
     private const long ProgressPeriodMs = 2000;
 
-    /// <summary>How many times to recheck keys that differ. A difference may be a change that is still in flight.</summary>
+    /// <summary>How many times to recheck keys that differ. A key can differ temporarily, while its latest change is still being copied.</summary>
     private const int MaxComparisons = 10;
 
     /// <summary>The maximum number of differing keys to recheck.</summary>
@@ -90,7 +90,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     }
 
     /// <summary>Compares the stores. Changes are still copied during the comparison.</summary>
-    /// <returns>The keys that remain different.</returns>
+    /// <returns>The keys that still differ between the two stores.</returns>
     public async Task<List<ComparedKey>> CompareAsync(ChangeFeed feed, CancellationToken cancellationToken)
     {
         await CatchUpAsync(feed, cancellationToken);
@@ -229,7 +229,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         {
             if (batch is [{ RequestPut: { } alone }])
             {
-                // Send a plain put: wrapping the put in a transaction could exceed the request size limit.
+                // Send a single put without a transaction, because the transaction's overhead could exceed the request size limit.
                 await target.CallAsync(EtcdMethods.Put, alone, cancellationToken);
             }
             else if (batch.Count > 0)
@@ -257,8 +257,8 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     }
 }
 
-/// <summary>Ensures that keys with the same parent path are created in their original order. Keys of one transaction share a revision and are ordered by name,
-/// so the names in a batch must be in ascending order.</summary>
+/// <summary>Ensures that keys with the same parent path are created in their original order. Keys that one transaction creates share a revision, so they are
+/// ordered by name. A batch preserves the creation order only if the names in each directory are ascending.</summary>
 internal sealed class CreationOrderGuard
 {
     private readonly Dictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> _last = new(KeyComparer.Instance);

@@ -74,7 +74,7 @@ internal static class EtcdImportCommand
         }
     }
 
-    /// <summary>Renews the leases. If a renewal fails, the copy is cancelled.</summary>
+    /// <summary>Renews the leases. If a lease cannot be renewed, the import stops copying.</summary>
     private static async Task KeepAliveAsync(LeaseMirror leases, CancellationTokenSource copying, CancellationToken cancellationToken)
     {
         try
@@ -119,8 +119,8 @@ internal static class EtcdImportCommand
     }
 }
 
-/// <summary>What to copy from etcd.</summary>
-/// <param name="Source">etcd's endpoints.</param>
+/// <summary>The options of an import from etcd.</summary>
+/// <param name="Source">The endpoints of the etcd cluster.</param>
 /// <param name="Prefix">Only keys with this prefix are copied.</param>
 /// <param name="IsOnce">Whether to stop as soon as everything is copied.</param>
 /// <param name="DeletesOthers">Whether to delete keys that etcd does not have.</param>

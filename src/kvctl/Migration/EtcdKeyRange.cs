@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>The key range [Key, End), as in etcd's requests.</summary>
 internal readonly record struct EtcdKeyRange(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> End)
 {
-    /// <summary>As the start or the end of a range, this value means that the range is unbounded on that side.</summary>
+    /// <summary>A single zero byte, which marks the start or the end of a range as unbounded.</summary>
     private static readonly byte[] Unbounded = [0];
 
     /// <summary>Every key that begins with a prefix.</summary>

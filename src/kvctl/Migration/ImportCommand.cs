@@ -10,7 +10,7 @@ internal static class ImportCommand
     /// <summary>Keys per transaction. A transaction can write at most 128 keys.</summary>
     private const int MaxBatchKeys = 100;
 
-    /// <summary>A batch is sent at this size, well below a transaction's limit of 4 MiB.</summary>
+    /// <summary>A batch is sent once it reaches this size, which is well below the 4 MiB limit for a transaction.</summary>
     private const long MaxBatchBytes = 1 << 20;
 
     private const long ProgressPeriodMs = 2000;
@@ -124,8 +124,8 @@ internal static class ImportCommand
         return ExitCode.Ok;
     }
 
-    /// <summary>Raises the store's revision if the store is empty. An import into an empty store is assumed to be a migration, after which clients may still
-    /// hold revisions of the old store. A non-empty store is left unchanged, because raising the revision would compact its history.</summary>
+    /// <summary>Raises the store's revision if the store is empty. An import into an empty store is treated as a migration. After a migration, clients may
+    /// still hold revision numbers from the old store. A non-empty store is left unchanged, because raising the revision would compact its history.</summary>
     private static async Task BumpIfEmptyAsync(Session session, CancellationToken cancellationToken)
     {
         string reason = "the store has keys already";

@@ -7,11 +7,11 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>Copies leases with their ids, so that clients can keep renewing them in the new store. Until the clients switch to the new store, this class renews
 /// each copied lease as long as the original lease exists.</summary>
 /// <param name="source">The store with the original leases.</param>
-/// <param name="target">The store that gets the copies.</param>
+/// <param name="target">The store that the leases are copied to.</param>
 /// <param name="copiesUnused">Whether to copy leases without keys too.</param>
 internal sealed class LeaseMirror(EtcdClient source, EtcdClient target, bool copiesUnused)
 {
-    /// <summary>How often to check for copies that need renewal. The shortest TTL that etcd grants is 2 s.</summary>
+    /// <summary>How often to check whether any copied lease needs to be renewed. The shortest TTL that etcd grants is 2 s.</summary>
     private static readonly TimeSpan RenewalPeriod = TimeSpan.FromMilliseconds(500);
 
     /// <summary>How many times a copied lease is renewed during one TTL.</summary>
@@ -49,7 +49,7 @@ internal sealed class LeaseMirror(EtcdClient source, EtcdClient target, bool cop
         return id;
     }
 
-    /// <summary>Renews the copies until cancellation.</summary>
+    /// <summary>Keeps renewing the copied leases until the token is cancelled.</summary>
     /// <exception cref="EtcdException">A store cannot be reached, or a copied lease has ended while the original lease still exists.</exception>
     public async Task KeepAliveAsync(CancellationToken cancellationToken)
     {
@@ -110,6 +110,6 @@ internal sealed class LeaseMirror(EtcdClient source, EtcdClient target, bool cop
         }
     }
 
-    /// <summary>The copy of a lease.</summary>
+    /// <summary>A lease that was copied to the target store.</summary>
     private readonly record struct MirroredLease(long TtlSeconds, long RenewedMs);
 }

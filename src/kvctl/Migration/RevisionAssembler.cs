@@ -3,10 +3,10 @@ using RaftStore.Etcd;
 namespace RaftStore.Kvctl.Migration;
 
 /// <summary>The changes of one revision. A complete batch without events is a progress notification.</summary>
-/// <param name="Events">The changes, in order. A key may occur more than once.</param>
+/// <param name="Events">The changes, in order. One revision may change the same key more than once.</param>
 /// <param name="Bytes">The size of the events; see <see cref="SizeOf"/>.</param>
-/// <param name="IsIncomplete">True if changes up to this revision are missing. If the revision was too large to keep, only its first event is left. If a batch
-/// is incomplete and has no events, the watch has ended because the store no longer has the requested changes.</param>
+/// <param name="IsIncomplete">True if some changes at or before this revision were not delivered. If a revision exceeds the size limit, its batch is incomplete
+/// and holds only the first event. An incomplete batch without events means that the watch has ended, because the requested changes were compacted.</param>
 internal sealed record RevisionEventBatch(long Number, List<Event> Events, long Bytes = 0, bool IsIncomplete = false)
 {
     /// <summary>The maximum number of bytes that a log entry or a result needs per operation, excluding the key and value.</summary>
@@ -16,7 +16,8 @@ internal sealed record RevisionEventBatch(long Number, List<Event> Events, long 
     public static long SizeOf(KeyValue item) => OperationBytes + item.Key.Length + item.Value.Length;
 }
 
-/// <summary>Turns watch responses into whole revisions. A response may hold many revisions, and a fragment may end in the middle of one.</summary>
+/// <summary>Turns watch responses into whole revisions. One response may hold many revisions, and one revision may be split across fragmented
+/// responses.</summary>
 /// <param name="after">The watch starts after this revision.</param>
 /// <param name="maxBytes">The size limit for a revision. A revision that exceeds the size limit is reported as incomplete.</param>
 /// <param name="skips">Returns true for keys to leave out; null to keep all keys.</param>
@@ -29,7 +30,7 @@ internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValu
     /// <summary>The last revision that was returned.</summary>
     public long Revision { get; private set; } = after;
 
-    /// <summary>Discards a revision that has arrived in part.</summary>
+    /// <summary>Discards the events of a partly received revision.</summary>
     /// <returns>The revision at which a new watch must start.</returns>
     public long Restart()
     {

@@ -17,7 +17,7 @@ internal interface IRevisionFeed : IAsyncDisposable
     /// <summary>Waits until <see cref="Peek"/> returns a revision or throws.</summary>
     Task WaitAsync(CancellationToken cancellationToken);
 
-    /// <summary>Tells the feed that the store has reached a revision. The feed will advance to the given revision, even if no watched key has
+    /// <summary>Tells the feed that the store has reached a revision. The feed then reports progress up to that revision, even if no watched key has
     /// changed.</summary>
     void Expect(long revision);
 }
@@ -26,7 +26,7 @@ internal interface IRevisionFeed : IAsyncDisposable
 /// revision.</summary>
 internal sealed class RevisionFeed : IRevisionFeed
 {
-    /// <summary>The queue size at which the watch pauses. The queue is large enough to supply the consumer's next transactions with changes.</summary>
+    /// <summary>The queue size at which the watch pauses. A full queue holds enough changes for the consumer's next few transactions.</summary>
     private const long MaxQueuedBytes = 4 << 20;
 
     /// <summary>The memory that a queued revision needs besides its events, in bytes.</summary>
@@ -134,7 +134,7 @@ internal sealed class RevisionFeed : IRevisionFeed
         }
         catch (RpcException e) when (_hasResponded && e.StatusCode != StatusCode.Unauthenticated)
         {
-            // A watch that breaks after a response does not count as a failed attempt.
+            // The watch was working before it broke, so reopen it without counting a failed attempt.
         }
         finally
         {
@@ -145,7 +145,7 @@ internal sealed class RevisionFeed : IRevisionFeed
         return true;
     }
 
-    /// <returns>False if the store no longer has the next changes.</returns>
+    /// <returns>False if the store has compacted the revisions that the watch needs next.</returns>
     private async Task<bool> AcceptAsync(WatchResponse response)
     {
         _store.CheckCluster(response.Header);

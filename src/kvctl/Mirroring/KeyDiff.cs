@@ -10,7 +10,8 @@ internal sealed record KeyDiff(List<RequestOp> Changes, byte[]? Rest)
     /// <summary>Computes the operations. Deletions of adjacent keys are merged, so a range delete in the source needs only one operation.</summary>
     /// <param name="pairs">All keys of a range, as pairs in which <c>Left</c> is from the source and <c>Right</c> is from the destination. The source's leases
     /// must already be mapped to placeholders.</param>
-    /// <param name="maxBytes">The maximum total size of the operations. The result includes the first operation even if it exceeds the size limit.</param>
+    /// <param name="maxBytes">The maximum total size of the operations. The first operation is always returned, even if it alone exceeds the size
+    /// limit.</param>
     public static async Task<KeyDiff> OfAsync(IAsyncEnumerable<ComparedKey> pairs, long maxBytes)
     {
         List<RequestOp> changes = [];
@@ -45,7 +46,7 @@ internal sealed record KeyDiff(List<RequestOp> Changes, byte[]? Rest)
 
     public static RequestOp Put(KeyValue item, long lease) => new() { RequestPut = new PutRequest { Key = item.Key, Value = item.Value, Lease = lease } };
 
-    /// <summary>True if the key sorts before the reserved keys in which mirrors store their checkpoints. Listings omit the checkpoint keys, so a range delete
-    /// must not span them.</summary>
+    /// <summary>True if the key sorts before the reserved keys in which mirrors store their checkpoints. Checkpoint keys are hidden from listings, so a range
+    /// delete across them would remove them by accident.</summary>
     private static bool PrecedesCheckpoints(ReadOnlyMemory<byte> key) => key.Span.SequenceCompareTo(MirrorKeys.Prefix) < 0;
 }

@@ -8,9 +8,9 @@ namespace RaftStore.Kvctl.Mirroring;
 
 /// <summary>Manages placeholder leases, which replace the source's leases in the destination. A mirrored key must not expire on its own, even while the mirror
 /// is down. If a key has a lease in the source, its copy is attached to a placeholder lease that never expires. The id of a placeholder lease encodes the
-/// original TTL. The original TTL starts to count down when the destination is promoted to accept writes.</summary>
-/// <remarks>The source's lease ids cannot be reused, because they could collide with the destination's. The id of a placeholder has bit 62 set, then 28 bits of
-/// a hash of the prefix, then 34 bits of the TTL in seconds.</remarks>
+/// original TTL. Mirrored keys can expire only after the destination is promoted to accept writes, which starts their original TTLs.</summary>
+/// <remarks>The source's lease ids cannot be reused, because they could collide with the destination's. In a placeholder lease's id, bit 62 is set, the next 28
+/// bits are a hash of the prefix, and the lowest 34 bits are the TTL in seconds.</remarks>
 internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerable<long> ttls)
 {
     /// <summary>The TTL that placeholder leases are granted with, in seconds: 282 years, a little less than the maximum TTL.</summary>
@@ -33,7 +33,7 @@ internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerab
     /// <summary>The rounded TTLs of the source's leases, in seconds. Each TTL has its own placeholder lease.</summary>
     public long[] Ttls => [.. _ttls];
 
-    /// <summary>Grants a placeholder for the lease of each given source key.</summary>
+    /// <summary>Finds the source leases that the given keys are attached to, and grants a placeholder lease in the destination for each distinct TTL.</summary>
     /// <returns>A map from source lease id to placeholder id. The id 0 (no lease) maps to 0.</returns>
     public async Task<Dictionary<long, long>> MapAsync(IEtcdClient source, IEnumerable<KeyValue> items, CancellationToken cancellationToken)
     {
@@ -53,9 +53,9 @@ internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerab
         return placeholders;
     }
 
-    /// <summary>Moves the keys from the non-expiring placeholder leases to ordinary leases, and revokes the placeholder leases. Idempotent. All mirrors must be
-    /// fenced first.</summary>
-    /// <returns>The number of keys that were moved.</returns>
+    /// <summary>Moves the keys from the non-expiring placeholder leases to ordinary leases, and revokes the placeholder leases. Idempotent. The caller must
+    /// first stop all mirrors from writing.</summary>
+    /// <returns>The number of keys that were moved to ordinary leases.</returns>
     public async Task<long> StartAsync(CancellationToken cancellationToken)
     {
         if (_ttls.Count == 0)
@@ -69,7 +69,7 @@ internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerab
         {
             foreach (IGrouping<long, KeyValue> keys in page.Where(item => (item.Lease & ~TtlMask) == _tag).GroupBy(item => item.Lease))
             {
-                // A lease with a short TTL may expire before all pages are processed. Replace an expired lease with a new one.
+                // A lease with a short TTL may expire before all keys have been moved to it. Replace an expired lease with a new one.
                 while (!leases.TryGetValue(keys.Key, out long lease) || !await TryMoveAsync(keys, lease, cancellationToken))
                 {
                     LeaseGrantRequest grant = new() { Ttl = keys.Key & TtlMask };

@@ -5,16 +5,16 @@ namespace RaftStore.Kvctl.Mirroring;
 /// <summary>The state of a prefix in the destination.</summary>
 internal enum MirrorState
 {
-    /// <summary>The next mirror may use any source, and may overwrite all keys under the prefix.</summary>
+    /// <summary>After a reset, the next mirror may use any source cluster, and may overwrite all keys under the prefix.</summary>
     Reset,
 
     /// <summary>The copy is in progress: only the keys before <see cref="MirrorCheckpoint.Cursor"/> match the source.</summary>
     Copying,
 
-    /// <summary>All keys equal the source at <see cref="MirrorCheckpoint.Revision"/>.</summary>
+    /// <summary>The copy is complete: the destination's keys equal the source's keys as of <see cref="MirrorCheckpoint.Revision"/>.</summary>
     Following,
 
-    /// <summary>A promotion has fenced all mirrors, but has not finished yet.</summary>
+    /// <summary>The destination is being promoted: mirrors can no longer write, but the promotion has not finished.</summary>
     Promoting,
 
     /// <summary>Mirroring has ended, and clients may write to the prefix.</summary>
@@ -46,16 +46,16 @@ internal sealed record MirrorCheckpoint
     /// <summary>While the prefix is being copied, the first key that has not been copied yet.</summary>
     public byte[]? Cursor { get; init; }
 
-    /// <summary>While the prefix is being copied, the number of source keys that remain.</summary>
+    /// <summary>The number of source keys that the initial copy has yet to copy.</summary>
     public long? KeysLeft { get; init; }
 
-    /// <summary>The destination revision up to which the prefix has been checked for foreign writes.</summary>
+    /// <summary>The destination revision up to which the prefix has been checked for writes that no mirror made.</summary>
     public long AuditedRevision { get; init; }
 
     /// <summary>Describes a foreign write, meaning a write to the destination's prefix that no mirror made; null if none was found.</summary>
     public string? ForeignWrite { get; init; }
 
-    /// <summary>The destination has every write that the source acknowledged before this time. During the initial copy, this property holds the time when the
+    /// <summary>The destination has every write that the source acknowledged before this time. During the initial copy, the sync time is the time at which the
     /// copy started.</summary>
     public long SyncedAtMs { get; init; }
 
@@ -64,7 +64,8 @@ internal sealed record MirrorCheckpoint
 
     public long ProbedAtMs { get; init; }
 
-    /// <summary>The rounded TTLs of the source's leases, in seconds. Each TTL has its own placeholder lease; see <see cref="LeasePlaceholders"/>.</summary>
+    /// <summary>The rounded TTLs of the source's leases, in seconds. The destination has one non-expiring placeholder lease for each distinct TTL; see
+    /// <see cref="LeasePlaceholders"/>.</summary>
     public required long[] Ttls { get; init; }
 
     /// <summary>The destination's revision at which this checkpoint was written; 0 for <see cref="None"/>.</summary>

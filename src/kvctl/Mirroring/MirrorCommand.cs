@@ -13,7 +13,7 @@ internal sealed class MirrorCommand
 {
     private static readonly TimeSpan ReportPeriod = TimeSpan.FromSeconds(1);
 
-    /// <summary>When text output goes to a file or pipe, a consistent mirror prints its status only once per this many report periods.</summary>
+    /// <summary>The number of report periods between status lines while the copy is consistent and text output goes to a file or pipe.</summary>
     private const int QuietReports = 10;
 
     private readonly SourceOptions _source = new();

@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Mirroring;
 /// <param name="Examples">Describes the first differences.</param>
 internal sealed record MirrorComparison(long Revision, long Keys, long Different, List<string> Examples);
 
-/// <summary>The steps that end a mirror: waiting, comparing and fencing.</summary>
+/// <summary>Ends mirroring: waits for the mirror to catch up, compares the clusters, and stops all mirrors from writing.</summary>
 internal static class MirrorCutover
 {
     private const int MaxExamples = 10;
@@ -94,7 +94,7 @@ internal static class MirrorCutover
     /// <summary>Waits for the mirror to catch up, and compares all keys. A watch verifies that the source's prefix stays unchanged during the wait, during the
     /// comparison, and for two more seconds.</summary>
     /// <remarks>This method reads only the source's current keys, because a cluster that has reached its quota keeps no history.</remarks>
-    /// <exception cref="MirrorException">The prefix has changed, or the source or the mirror is too slow.</exception>
+    /// <exception cref="MirrorException">A key under the source's prefix has changed, or the source or the mirror was too slow.</exception>
     public static async Task<MirrorComparison> CompareIdleAsync(
         MirroredPrefix source, MirrorDestination destination, TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -124,8 +124,8 @@ internal static class MirrorCutover
         return result;
     }
 
-    /// <summary>Stops every mirror from writing, including one that is paused or cut off. This write shrinks the checkpoint, so it succeeds even if the
-    /// destination has reached its quota.</summary>
+    /// <summary>Stops every mirror from writing, including one that is paused or cut off. Stopping the mirrors works even if the destination has reached its
+    /// quota, because the updated checkpoint is smaller than the old one.</summary>
     /// <param name="acceptsIncomplete">True to stop the mirrors from writing even if the destination is not a complete copy yet.</param>
     /// <exception cref="MirrorException">The copy is incomplete.</exception>
     public static Task<MirrorCheckpoint> FenceAsync(MirrorDestination destination, bool acceptsIncomplete, CancellationToken cancellationToken) =>

@@ -5,7 +5,7 @@ using static System.FormattableString;
 namespace RaftStore.Kvctl.Mirroring;
 
 /// <summary>A mirror's state and lag at one time, as text, JSON or Prometheus metrics.</summary>
-/// <param name="NowMs">The time, in Unix milliseconds.</param>
+/// <param name="NowMs">The time of the status, in Unix milliseconds.</param>
 internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, long NowMs)
 {
     /// <summary>The source's revision counts as unknown if it has not been read for this long. The mirror reads the source's revision every second.</summary>
@@ -31,7 +31,7 @@ internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, 
     private bool HasLag => Checkpoint.State is MirrorState.Copying or MirrorState.Following;
 
     /// <summary>Checks that the source is the cluster named in the checkpoint, and that its revision has not gone back.</summary>
-    /// <param name="source">The response header of a linearizable read from the source. The read must have started after the mirror reached the checkpoint's
+    /// <param name="source">The response header of a linearizable read from the source. The source must be read after the mirror has reached the checkpoint's
     /// revision.</param>
     /// <exception cref="MirrorException">The source is a different cluster, or has lost writes.</exception>
     public static void CheckSource(MirrorCheckpoint checkpoint, ResponseHeader source)
@@ -49,7 +49,7 @@ internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, 
         }
     }
 
-    /// <summary>One line, without a line break.</summary>
+    /// <summary>Formats the status as one line of text, without a line break.</summary>
     public string ToText()
     {
         string lag = LagRevisions is { } revisions
@@ -67,7 +67,7 @@ internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, 
         };
     }
 
-    /// <summary>One object on one line, without a line break.</summary>
+    /// <summary>Formats the status as a JSON object on one line, without a line break.</summary>
     public string ToJson() => Json.Write(json =>
     {
         json.WriteString("prefix", Prefix);

@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Mirroring;
 
-/// <summary>The mirrored prefix in the source or the destination. Listings and watches omit checkpoint keys.</summary>
+/// <summary>Reads and watches the mirrored prefix in one cluster, either the source or the destination. Listings and watches omit checkpoint keys.</summary>
 internal abstract class MirroredPrefix(IEtcdClient store, byte[] prefix)
 {
     public IEtcdClient Store => store;
@@ -14,7 +14,7 @@ internal abstract class MirroredPrefix(IEtcdClient store, byte[] prefix)
 
     public EtcdKeyRange Range { get; } = EtcdKeyRange.OfPrefix(prefix);
 
-    /// <summary>Reads the cluster's id and its current revision, linearizably. The probe needs permission only for the prefix.</summary>
+    /// <summary>Reads the cluster's id and its current revision, linearizably. The request needs no permission outside the mirrored prefix.</summary>
     public async Task<ResponseHeader> ProbeAsync(CancellationToken cancellationToken) =>
         (await store.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Range.Key, CountOnly = true }, cancellationToken)).Header!;
 
@@ -23,22 +23,22 @@ internal abstract class MirroredPrefix(IEtcdClient store, byte[] prefix)
         KeyPager.ListAsync(store, request, cancellationToken).Where(item => !MirrorKeys.Contains(item.Key.Span));
 
     /// <summary>Watches the prefix.</summary>
-    /// <param name="maxBytes">The maximum total size of one revision's changes. If a revision's changes exceed the size limit, the watch delivers only the
-    /// first change.</param>
+    /// <param name="maxBytes">The maximum total size of one revision's changes. If a revision is too large, the watch delivers only that revision's first
+    /// change.</param>
     public IRevisionFeed Watch(long after, long maxBytes) => store.Watch(Range, new RevisionAssembler(after, maxBytes, key => MirrorKeys.Contains(key.Span)));
 }
 
-/// <summary>The source of a mirror. It is only read.</summary>
+/// <summary>The mirrored prefix in the source cluster, which the mirror only reads.</summary>
 internal sealed class MirrorSource(IEtcdClient store, byte[] prefix) : MirroredPrefix(store, prefix);
 
 /// <summary>The destination of a mirror: the prefix and its checkpoint.</summary>
 internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : MirroredPrefix(store, prefix)
 {
-    /// <summary>The maximum number of operations in one transaction. A nested transaction and its enclosing transactions may have 128 operations in total. With
-    /// 16 operations per level, transactions can be nested seven levels deep, which is enough for 268 million operations.</summary>
+    /// <summary>The maximum number of operations in one transaction. The store allows at most 128 operations in a nested transaction and its enclosing
+    /// transactions together. With 16 operations per level, transactions can be nested seven levels deep, which is enough for 268 million operations.</summary>
     private const int FanOut = 16;
 
-    /// <summary>The maximum number of attempts in <see cref="UpdateAsync"/>. An update usually succeeds by the second attempt.</summary>
+    /// <summary>The maximum number of attempts in <see cref="UpdateAsync"/>. Updating the checkpoint usually takes at most two attempts.</summary>
     private const int MaxAttempts = 20;
 
     private readonly byte[] _key = [.. MirrorKeys.Prefix, .. prefix];
@@ -46,7 +46,7 @@ internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : Mirr
     /// <summary>The checkpoint's key, for messages.</summary>
     public string CheckpointKey => TerminalEscaper.Line(_key);
 
-    /// <summary>Packs operations into nested transactions, which the store applies in one revision. No key may be changed twice.</summary>
+    /// <summary>Packs operations into nested transactions, which the store applies in one revision. No two of the operations may change the same key.</summary>
     public static List<RequestOp> Nest(List<RequestOp> operations) => operations.Count <= FanOut
         ? operations : Nest([.. operations.Chunk(FanOut).Select(some => new RequestOp { RequestTxn = new TxnRequest { Success = [.. some] } })]);
 
@@ -70,7 +70,8 @@ internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : Mirr
     /// request has no effect, because the stored checkpoint no longer matches.</summary>
     /// <param name="next">The checkpoint to write. The new checkpoint must be derived from the last checkpoint read or written.</param>
     /// <returns>The new checkpoint.</returns>
-    /// <exception cref="EtcdException">The stored checkpoint was replaced, possibly by an earlier attempt of this call (<see cref="StatusCode.Aborted"/>).
+    /// <exception cref="EtcdException">The stored checkpoint has changed since it was read (<see cref="StatusCode.Aborted"/>). An earlier attempt of the same
+    /// call may have changed the checkpoint.
     /// </exception>
     public async Task<MirrorCheckpoint> CommitAsync(MirrorCheckpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
     {
@@ -85,7 +86,7 @@ internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : Mirr
             : throw new EtcdException("the checkpoint has changed since it was read", StatusCode.Aborted);
     }
 
-    /// <summary>Deletes the keys, the checkpoint and the placeholder leases. All mirrors must be fenced first.</summary>
+    /// <summary>Deletes the keys, the checkpoint and the placeholder leases. The caller must first stop all mirrors from writing.</summary>
     public async Task DeleteAsync(CancellationToken cancellationToken)
     {
         long[] ttls = (await ReadAsync(revision: 0, cancellationToken)).Checkpoint.Ttls;
@@ -108,8 +109,8 @@ internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : Mirr
             }
             catch (EtcdException e) when (e.Code == StatusCode.Aborted)
             {
-                // A busy mirror rewrites the checkpoint so often that every retry would conflict with it. Rewrite the checkpoint with its current value, so
-                // that the mirror's next transaction fails and the mirror backs off.
+                // A busy mirror writes the checkpoint so often that simply retrying the update would always fail. Rewrite the checkpoint with its current
+                // value, so that the mirror's next transaction fails and the mirror backs off.
                 TxnRequest touch = new()
                 {
                     Compare = [new Compare { Key = _key, Result = CompareResult.Greater, Target = CompareTarget.Version }],

@@ -8,11 +8,12 @@ namespace RaftStore.Kvctl.Mirroring;
 
 /// <summary>The options of a mirror.</summary>
 /// <param name="Owner">An id that no other mirror process has.</param>
-/// <param name="AllowsSplit">True to split changes that exceed one transaction. If changes are split across transactions, the destination is an incomplete copy
-/// until the mirror has caught up.</param>
+/// <param name="AllowsSplit">True to use several transactions if the changes do not fit into one. If changes are split across transactions, the destination is
+/// an incomplete copy until the mirror has caught up.</param>
 internal sealed record MirrorOptions(string Owner, bool AllowsSplit)
 {
-    /// <summary>Revisions are merged into transactions of up to this many bytes. A large transaction delays the destination's other writes.</summary>
+    /// <summary>Revisions are merged into transactions of up to this many bytes. Larger transactions would delay other writes to the destination
+    /// cluster.</summary>
     public long BatchBytes { get; init; } = 2 * KeyPager.PageBytes;
 
     /// <summary>The maximum size of a transaction, in bytes. A transaction must fit into one log entry.</summary>
@@ -30,7 +31,7 @@ internal sealed record MirrorOptions(string Owner, bool AllowsSplit)
 /// <remarks>After any error, the mirror discards its in-memory state and resumes from the stored checkpoint, as it does after a crash.</remarks>
 internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination destination, MirrorOptions options) : IAsyncDisposable
 {
-    /// <summary>The advice in error messages about diverged clusters.</summary>
+    /// <summary>The advice that error messages give when the source and the destination have diverged.</summary>
     public const string ChooseASide =
         "To keep the destination's keys, run kvctl mirror promote without a source. To replace them with the source's, run kvctl mirror reset";
 
@@ -45,8 +46,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
 
     private static readonly TimeSpan IdleWait = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The pause after an error. The pause gives <see cref="MirrorDestination.UpdateAsync"/> time to write the checkpoint, even from another
-    /// region.</summary>
+    /// <summary>The pause after an error. While the mirror pauses, another command has time to update the checkpoint
+    /// (<see cref="MirrorDestination.UpdateAsync"/>), even from another region.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly KeyPager _pager = new(source.Store);
@@ -63,8 +64,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
     private volatile MirrorCheckpoint _checkpoint = MirrorCheckpoint.None;
     private bool _isOwner;
 
-    /// <summary>The last source revision processed. The stored checkpoint can lag behind this revision if the latest revisions changed none of the copied
-    /// keys.</summary>
+    /// <summary>The last source revision processed. The stored checkpoint may have an older revision, because revisions that change no copied key need not be
+    /// written.</summary>
     private long _revision;
     private long _auditedRevision;
 
@@ -82,7 +83,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         failure is { IsDenied: false, IsWrongCluster: false, Code: not (StatusCode.InvalidArgument or StatusCode.Unimplemented) };
 
     /// <summary>Mirrors until cancellation. Once the prefix has a checkpoint, the mirror retries after outages, overload and quota errors.</summary>
-    /// <exception cref="MirrorException">The operator must intervene, or the mirror has been fenced.</exception>
+    /// <exception cref="MirrorException">An error needs the operator's attention, or this mirror no longer owns the checkpoint.</exception>
     /// <exception cref="EtcdException">A store returned an error that is not retried.</exception>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -129,13 +130,13 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             }
             catch (EtcdException)
             {
-                // Ignore the error: the status shows that the last probe is old, and StepAsync reports the failure.
+                // Ignore a failed probe here. The status shows the age of the last successful probe, and StepAsync reports the failure.
             }
         }
     }
 
-    /// <summary>Runs one step of the mirror, such as applying a batch or copying a page. Does not wait for new changes.</summary>
-    /// <returns>False if there was nothing to do.</returns>
+    /// <summary>Runs one step of the mirror, such as applying a batch or copying a page. A step never waits for new changes in the source.</summary>
+    /// <returns>False if the mirror had no work to do.</returns>
     public async Task<bool> StepAsync(CancellationToken cancellationToken)
     {
         try
@@ -175,7 +176,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         ResponseHeader there = await source.ProbeAsync(cancellationToken);
         CheckSource(stored, there, here);
 
-        // Look for foreign writes by listing the keys. Unlike AuditAsync, this works even if the destination's history was compacted.
+        // Look for foreign writes by listing the keys. Unlike AuditAsync, a listing works even if the destination's history was compacted.
         RangeRequest newer = destination.Range.ToRequest(keysOnly: true) with { Revision = here.Revision, MinModRevision = stored.ModRevision + 1 };
         bool mayOverwrite = stored is { State: MirrorState.Reset, ModRevision: not 0 };
         if (!mayOverwrite && await destination.ListAsync(newer, cancellationToken).FirstOrDefaultAsync(cancellationToken) is { } foreign)
@@ -249,8 +250,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         await ProbeAsync(changes, cancellationToken);
         if (!await AuditAsync(_audit!, cancellationToken))
         {
-            // Resynchronize with the source as of the last mirrored revision, not as of its current revision. Newer changes are left to the watch, because
-            // resynchronizing them too might exceed the size of one transaction.
+            // Resynchronize with the source as of the last mirrored revision, not as of its current revision. The watch delivers the newer changes later,
+            // because they might not fit into the resynchronization's single transaction.
             await ResyncAsync(_revision, "the destination's history was compacted", hasLostAudit: true, cancellationToken);
             return true;
         }
@@ -309,7 +310,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
 
         return (batch, last, IsFull: false);
 
-        // If the watch has failed, first apply the revisions that it delivered. The mirror's next step reports the watch's failure.
+        // If the watch has failed, first apply the revisions that it delivered. The watch's error is thrown in the mirror's next step.
         RevisionEventBatch? PeekUnlessFailed()
         {
             try
@@ -367,10 +368,10 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         return true;
     }
 
-    /// <summary>Recovers from missed changes by comparing both stores and applying all differences in one transaction. Restarts the copy if the differences
-    /// cannot be applied atomically.</summary>
+    /// <summary>Recovers from missed changes by comparing both stores and applying all differences in one transaction. If the differences do not fit into one
+    /// transaction and splitting is allowed, the mirror copies the prefix again.</summary>
     /// <param name="revision">The source's revision to continue from. If the source does not have the requested revision, its current revision is used.</param>
-    /// <param name="hasLostAudit">True to restart the check for foreign writes at the destination's current revision.</param>
+    /// <param name="hasLostAudit">True if the search for writes that no mirror made must restart at the destination's current revision.</param>
     private async Task ResyncAsync(long revision, string reason, bool hasLostAudit, CancellationToken cancellationToken)
     {
         options.Note($"{reason}; comparing both clusters");
@@ -413,7 +414,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
 
     private MirrorCheckpoint StartCopy(MirrorCheckpoint checkpoint) => checkpoint with { State = MirrorState.Copying, Cursor = source.Range.Key.ToArray() };
 
-    /// <summary>Compares a range of the destination with the source's pages, which were read at one revision.</summary>
+    /// <summary>Compares a key range of the destination with pages of source keys. All pages must have been read at the same revision.</summary>
     /// <exception cref="MirrorException">The copy is complete, but a key differs between the clusters even though the source has not changed it.</exception>
     private Task<KeyDiff> DiffAsync(
         IAsyncEnumerable<List<KeyValue>> pages, long revision, EtcdKeyRange range, long maxBytes, CancellationToken cancellationToken)
@@ -425,8 +426,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             IAsyncEnumerable<KeyValue> copies = destination.ListAsync(range.ToRequest(), cancellationToken);
             await foreach (ComparedKey pair in StoreKeyComparison.PairAsync(ToCopiesAsync(pages, cancellationToken), copies, cancellationToken))
             {
-                // A key that the source lacks was deleted at an unknown revision. Assume that the key was deleted as late as possible, at the revision that is
-                // being listed.
+                // If the source lacks a key, the revision of its deletion is unknown. Assume the latest possible deletion: at the revision at which the source
+                // is being read.
                 bool isUnchanged = _checkpoint.State == MirrorState.Following && (pair.Left?.ModRevision ?? revision) <= _revision;
                 yield return isUnchanged && !pair.HaveSameValue
                     ? throw await StopAtAsync(pair.Key, "or the source has lost writes", cancellationToken) : pair;
@@ -527,7 +528,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
 
     /// <summary>Checks the destination's new revisions for foreign writes, meaning writes that no mirror made. A mirror's own writes are recognizable, because
     /// they update the checkpoint in the same revision.</summary>
-    /// <returns>False if the revisions to check have been compacted.</returns>
+    /// <returns>False if the destination has compacted revisions that were not checked yet.</returns>
     private async Task<bool> AuditAsync(IRevisionFeed audit, CancellationToken cancellationToken)
     {
         for (; audit.Peek() is { } next; audit.Pop())

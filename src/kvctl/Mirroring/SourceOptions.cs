@@ -4,12 +4,14 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Mirroring;
 
-/// <summary>The options that name a mirror's source. The global options name the destination, whose credentials are never sent to the source.</summary>
+/// <summary>The options that name a mirror's source. The destination is selected by kvctl's global options. The destination's credentials are never sent to the
+/// source.</summary>
 internal sealed class SourceOptions
 {
     private const string PasswordVariable = "KVCTL_FROM_PASSWORD";
 
-    /// <summary>The size limit for a response, in bytes. The limit caps the mirror's memory use, but is high enough for the largest possible value.</summary>
+    /// <summary>The size limit for a response, in bytes. Limiting the response size bounds the mirror's memory use. The largest possible value still fits into
+    /// one response.</summary>
     private const int MaxResponseBytes = 2 * Kv.HardLimits.MaxValueBytes;
 
     private readonly Option<string?> _endpoints = Option("--from", "URL,…", "Client addresses of the source, separated by commas.");
@@ -29,7 +31,7 @@ internal sealed class SourceOptions
     public static EtcdClient Connect(Session session, IReadOnlyList<Uri> endpoints, EtcdCredentials credentials) =>
         new(endpoints, credentials with { MaxResponseBytes = MaxResponseBytes }, session.Timeout);
 
-    /// <summary>Connects to the source; null if none is named.</summary>
+    /// <summary>Connects to the source cluster; returns null if the options specify no source.</summary>
     /// <exception cref="UsageException">An option is invalid.</exception>
     public EtcdClient? Connect(Session session)
     {

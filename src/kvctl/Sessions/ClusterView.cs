@@ -206,7 +206,8 @@ internal sealed class ClusterView
 
     private sealed record StatusResponse(Uri Endpoint, NodeStatus? Status, RaftStoreException? Failure = null)
     {
-        /// <summary>Whether this response came from the given member. A node that is still starting knows only its name.</summary>
+        /// <summary>Whether this response came from the given member. A node that is still starting is matched by name, because it does not report its id
+        /// yet.</summary>
         public bool Is(ClusterMember member) => Status is not null && (Status.Id is null ? Status.Name == member.Name : Status.Id == member.Id);
     }
 }
@@ -214,16 +215,17 @@ internal sealed class ClusterView
 /// <summary>A node that belongs to a different cluster than the one in the status table.</summary>
 internal sealed record ForeignNode(string Address, string ClusterId);
 
-/// <summary>One row of <c>status</c>.</summary>
+/// <summary>One row of the table that <c>kvctl status</c> prints.</summary>
 /// <param name="Name">The member's name; null for an endpoint that did not respond and belongs to no known member.</param>
 /// <param name="Endpoint">The member's client address.</param>
 /// <param name="Status">What the member reports; null if it did not respond.</param>
 /// <param name="Member">What the cluster reports about the member; null if unknown.</param>
-/// <param name="IsFromLeader">Whether <paramref name="Member"/> comes from the leader. Only the leader knows the health of the other members.</param>
+/// <param name="IsFromLeader">Whether the information in <paramref name="Member"/> was reported by the leader. Only the leader knows the health of the other
+/// members.</param>
 /// <param name="Failure">Why the member did not respond; null if it responded or was not queried.</param>
 internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status, ClusterMember? Member, bool IsFromLeader, RaftStoreException? Failure)
 {
-    /// <summary>The member's program version. If the member is down, the version is the last one that its peers saw.</summary>
+    /// <summary>The member's program version. For a member that is down, this property returns the version that its peers last saw.</summary>
     public string? Version => Status?.Version ?? Member?.Version;
 
     /// <summary>The newest rules version that the member supports; null if it is down or loading. Older builds report no rules version, and support only

@@ -67,7 +67,7 @@ internal sealed class ContextFile
         }
     }
 
-    /// <summary>The context with that name.</summary>
+    /// <summary>Returns the context with the given name.</summary>
     /// <exception cref="UsageException">The context does not exist.</exception>
     public SavedContext Get(string name) => Contexts[name] is JsonObject context && Text(context, "endpoints") is { } endpoints
         ? new SavedContext(endpoints, Text(context, "clusterId"), Text(context, "cacert"))

@@ -49,7 +49,7 @@ internal sealed class Credentials
     }
 
     /// <summary>A password from <c>KVCTL_PASSWORD</c>, or from a prompt.</summary>
-    /// <exception cref="UsageException">The variable is not set, and there is no terminal.</exception>
+    /// <exception cref="UsageException">The password variable is not set, and there is no terminal to prompt on.</exception>
     public static string Password(CommandIo io, string prompt, string variable = PasswordVariable)
     {
         if (io.Environment(variable) is { Length: > 0 } given)

@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
 
-/// <summary>The options of every command.</summary>
+/// <summary>The options that all commands accept.</summary>
 internal sealed class GlobalOptions
 {
     /// <summary>The addresses used by the nodes that <c>scripts/cluster.sh</c> starts, and by a server that is started without flags.</summary>
@@ -106,7 +106,7 @@ internal sealed class GlobalOptions
     /// <summary>The file in <c>--cacert</c> or <c>KVCTL_CACERT</c>; null if neither is set.</summary>
     public string? CaFile(ParseResult parsed, CommandIo io) => Path(parsed, io, _caFile, "KVCTL_CACERT");
 
-    /// <summary>Selects the cluster. The command line takes precedence, then KVCTL_ENDPOINTS, then the current saved context.</summary>
+    /// <summary>Selects the cluster. The endpoints come from the command line, or else from KVCTL_ENDPOINTS, or else from the current saved context.</summary>
     public TargetCluster Target(ParseResult parsed, CommandIo io)
     {
         string? given = parsed.GetValue(_endpoints);

@@ -15,7 +15,8 @@ internal sealed class KvctlRootCommand : RootCommand
         Io = io;
         Directives.Clear();
 
-        // Keys and paths begin with a slash. If "/h" were an alias for --help, "put /h 1" would print the help and exit with 0 instead of writing the key.
+        // Remove the help aliases that begin with a slash, because keys and paths can begin with one too. If "/h" were an alias for --help, "put /h 1" would
+        // print the help and exit with 0 instead of writing the key.
         HelpOption help = Options.OfType<HelpOption>().Single();
         help.Aliases.Remove("/h");
         help.Aliases.Remove("/?");
@@ -32,8 +33,8 @@ internal static class CommandExtensions
 {
     /// <summary>Sets the command's action: the <paramref name="run"/> callback executes in a <see cref="Session"/> when the command is invoked. Exceptions
     /// become a message and an exit code.</summary>
-    /// <param name="command">A command below a <see cref="KvctlRootCommand"/>.</param>
-    /// <param name="isWrite">Whether the command may have changed the store if it is interrupted.</param>
+    /// <param name="command">A subcommand, at any depth, of a <see cref="KvctlRootCommand"/>.</param>
+    /// <param name="isWrite">True if the command writes to the store, so that an interruption leaves the outcome unknown.</param>
     /// <param name="run">Returns the exit code.</param>
     public static void SetAction(this Command command, bool isWrite, Func<Session, CancellationToken, Task<int>> run) =>
         command.SetAction(async (parsed, cancellationToken) =>

@@ -114,7 +114,8 @@ internal static class RequestErrors
         _ => "",
     };
 
-    /// <summary>Whether a node's certificate was rejected because of its dates. .NET gives the reason only in the message.</summary>
+    /// <summary>Whether a node's certificate was rejected as expired or not yet valid. Only the exception's message says why a certificate was
+    /// rejected.</summary>
     public static bool IsCertificateExpired(RaftStoreException? failure) =>
         failure is { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } }
         && failure.Message.Contains("NotTimeValid", StringComparison.Ordinal);

@@ -8,8 +8,8 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>One run of a command: its options, its client and its output.</summary>
 internal sealed class Session : IDisposable
 {
-    /// <summary><c>kvctl lock</c> passes the lock's fencing token to its child process in this variable. If the variable is set, kvctl sends the fencing token
-    /// with its writes.</summary>
+    /// <summary><c>kvctl lock</c> passes the lock's fencing token to its child process in this variable. If <c>RAFTSTORE_FENCE</c> is set, kvctl sends its
+    /// value as the fencing token of each write.</summary>
     public const string FenceVariable = "RAFTSTORE_FENCE";
 
     private const int MaxKeyBytes = Kv.HardLimits.MaxKeyBytes;
@@ -80,8 +80,8 @@ internal sealed class Session : IDisposable
     /// <summary>Whether the command has begun to talk to the cluster.</summary>
     public bool HasClient => _client is not null;
 
-    /// <summary>Creates a client for a command line. The client uses exactly the given endpoints, fails fast if nothing listens, and opens no
-    /// session.</summary>
+    /// <summary>Creates a client for a command line. The client uses only the given endpoints, and opens no session. Requests fail fast if no node is
+    /// listening.</summary>
     /// <exception cref="UsageException">The credentials are malformed.</exception>
     public RaftStoreClient Connect(Action<RaftStoreClientOptions> configure)
     {
@@ -126,7 +126,8 @@ internal sealed class Session : IDisposable
     }
 
     /// <summary>The bytes of an argument, exactly as the user typed it.</summary>
-    /// <remarks>The runtime replaces invalid UTF-8 with U+FFFD. An argument that contains U+FFFD is refused, because it would name a different key.</remarks>
+    /// <remarks>The runtime replaces invalid UTF-8 with U+FFFD. An argument that contains U+FFFD is refused, because its bytes may differ from what the user
+    /// typed.</remarks>
     public static byte[] Utf8Bytes(string what, string text) => text.Contains('\uFFFD', StringComparison.Ordinal)
         ? throw new UsageException($"the {what} is not valid UTF-8")
         : Encoding.UTF8.GetBytes(text);

@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.Sim;
 /// <summary><c>sim</c>: simulates whole clusters under faults, in virtual time.</summary>
 internal static class SimCommand
 {
-    /// <summary>Limits seeds and seed counts, so that their sum cannot overflow.</summary>
+    /// <summary>The maximum for both the first seed and the number of seeds, so that their sum cannot overflow.</summary>
     private const ulong MaxSeed = long.MaxValue / 2;
 
     public static Command Create()

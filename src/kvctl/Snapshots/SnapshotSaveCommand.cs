@@ -106,7 +106,7 @@ internal static class SnapshotSaveCommand
             $"saved revision {backup.Facts.Revision} to {file}: {TextFormat.Count(backup.Facts.Keys, "key")}, "
             + $"{backup.Metadata.LengthBytes} bytes, verified\n"));
 
-    /// <summary>Prints progress, and syncs the file as it grows. One large sync at the end would stall a node on the same disk.</summary>
+    /// <summary>Prints progress, and syncs the file as it grows. Syncing the whole file at the end would stall any node that uses the same disk.</summary>
     private sealed class DownloadProgress(Session session, IFile written) : IProgress<long>
     {
         private const int PeriodMs = 1000;

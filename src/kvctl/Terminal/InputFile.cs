@@ -7,7 +7,7 @@ internal static class InputFile
     private const int MaxBytes = 16 * 1024 * 1024;
 
     /// <summary>Reads a whole file.</summary>
-    /// <param name="what">What error messages call the content, such as <c>the value</c>.</param>
+    /// <param name="what">The name for the file's content in error messages, such as <c>the value</c>.</param>
     /// <param name="option">The option or argument that names the file.</param>
     /// <exception cref="UsageException">The file cannot be read, or is too long.</exception>
     public static async Task<byte[]> ReadAsync(string what, string option, string path, CancellationToken cancellationToken)

@@ -9,7 +9,7 @@ internal static class TablePrinter
     private const string Indent = "  ";
     private const string Gap = "   ";
 
-    /// <param name="rows">A cell for each heading. Cells are data: control characters are escaped, and brackets are not markup.</param>
+    /// <param name="rows">The rows, each with one cell per heading. Cells are data: control characters are escaped, and brackets are not markup.</param>
     /// <param name="optional">The headings of the columns to omit on a narrow terminal, least useful first.</param>
     public static void Print(CommandIo io, IReadOnlyList<string> headings, IEnumerable<string[]> rows, params ReadOnlySpan<string> optional)
     {

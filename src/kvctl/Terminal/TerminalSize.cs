@@ -7,7 +7,7 @@ internal static partial class TerminalSize
     private const nuint GetWindowSize = 0x5413;
 
     /// <summary>The width in columns; null if the file is not a terminal, or its size is unknown.</summary>
-    /// <param name="file">1 for the standard output, 2 for the standard error.</param>
+    /// <param name="file">The file descriptor: 1 for the standard output, 2 for the standard error.</param>
     public static unsafe int? Width(int file)
     {
         if (!OperatingSystem.IsLinux())

@@ -17,7 +17,7 @@ internal static class RecoverCommand
     public const string Name = "recover";
 
     /// <summary>Runs the command.</summary>
-    /// <param name="arguments">The arguments after the name.</param>
+    /// <param name="arguments">The arguments that follow the command's name.</param>
     /// <exception cref="SettingsException">An argument is missing, unknown or malformed (exit code 2).</exception>
     /// <exception cref="DataDirectoryException">The directory is damaged, in use, or not a data directory (exit code 3).</exception>
     /// <exception cref="StorageIoException">The disk is full or failed (exit code 4).</exception>
@@ -83,7 +83,7 @@ internal static class RecoverCommand
         IFileSystem files = FileSystems.Default;
         if (!files.DirectoryExists(path))
         {
-            // Opening a missing directory would create it.
+            // Fail here, because DataDirectory.Open would create the missing directory.
             throw new DataDirectoryException(path, -1, "there is no such directory: correct --data");
         }
 
@@ -107,7 +107,7 @@ internal static class RecoverCommand
                 $"node {state.Identity.Name} is not a member of its cluster, according to this directory: it was removed, or had not joined yet. Use another "
                 + $"member's directory");
 
-        // Recovery discards the unapplied log entries, but each of them may have created a revision in the old cluster.
+        // Count one revision for each unapplied log entry. Recovery discards the unapplied entries, but the old cluster may have applied them.
         KvView view = state.Store.Current;
         (long, long) last = (state.Last.Index, view.Revision + state.Last.Index - view.AppliedIndex);
         RestoredCluster plan = RestoredCluster.Create(state.Identity.Name, peer, last, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(), bump)

@@ -9,7 +9,7 @@ internal sealed class ChangedKeys(int expectedPuts)
     private readonly List<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)> _puts = new(expectedPuts);
     private readonly List<(KeyRange Range, TransactionBranchNode Branch)> _deletes = [];
 
-    /// <summary>Returns the error, or null. O(n log n), unless many operations name the same key.</summary>
+    /// <summary>Returns the error, or null. The check takes O(n log n) time for n operations, unless many of them use the same key.</summary>
     internal static string? Check(TransactionPlan plan)
     {
         ChangedKeys keys = new(plan.Success.Length + plan.Failure.Length);
@@ -98,7 +98,7 @@ internal sealed class ChangedKeys(int expectedPuts)
         return null;
     }
 
-    /// <summary>A binary search target that finds the first key at or after the range's start.</summary>
+    /// <summary>Makes a binary search find the first key at or after the start of a range.</summary>
     private readonly struct RangeStartComparable(KeyRange range) : IComparable<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)>
     {
         public int CompareTo((ReadOnlyMemory<byte> Key, TransactionBranchNode Branch) other) => range.Start.Span.SequenceCompareTo(other.Key.Span) > 0 ? 1 : -1;

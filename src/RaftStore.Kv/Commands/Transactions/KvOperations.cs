@@ -20,7 +20,7 @@ public sealed class KvOperations
     /// <summary>The number of operations and comparisons, including those of nested transactions.</summary>
     internal int Parts { get; private set; }
 
-    /// <summary>The number of operations and comparisons (<see cref="Parts"/>) that may touch more than one key.</summary>
+    /// <summary>How many of the operations and comparisons in <see cref="Parts"/> may touch more than one key.</summary>
     internal int Ranges { get; private set; }
 
     /// <summary>The number of bytes that <see cref="Write"/> writes.</summary>

@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Commands.Transactions;
 
-/// <summary>A list of comparisons and two branches. The success branch runs if all comparisons hold; otherwise the failure branch runs. The branch is applied
-/// atomically, in one revision.</summary>
+/// <summary>A list of comparisons and two branches. The success branch runs if all comparisons hold; otherwise the failure branch runs. The chosen branch is
+/// applied atomically, in one revision.</summary>
 /// <remarks>Layout of the command, of kind 7:
 /// <code>
 ///  0  kind 7, format 1, 0, 0
@@ -38,7 +38,7 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <summary>The number of comparisons plus the number of operations in the longer branch. Nested transactions are included.</summary>
     public int Parts => compares.Count + Math.Max(success.Parts, failure.Parts);
 
-    /// <summary>The maximum number of range comparisons and range operations that one execution can run.</summary>
+    /// <summary>An upper bound on the number of range comparisons and range operations that this transaction runs, whichever branch is chosen.</summary>
     public int Ranges => compares.Count(compare => compare.Range is not null) + Math.Max(success.Ranges, failure.Ranges);
 
     /// <summary>Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. The HTTP API

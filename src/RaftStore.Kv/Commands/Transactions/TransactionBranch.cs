@@ -30,8 +30,8 @@ internal sealed class TransactionBranch(TransactionPlan plan)
         : store.Index.FindLeaves(Array.ConvertAll(Operations, operation => PutCommand.KeyOf(operation.Command)));
 
     /// <summary>Evaluates the comparisons lazily, as the caller enumerates. A range comparison yields after each batch of keys.</summary>
-    /// <param name="maxSeenBytes">How many more bytes this branch and its nested branches may copy into <see cref="Seen"/>. Once the budget is negative,
-    /// nothing more is copied, and the transaction must be refused.</param>
+    /// <param name="maxSeenBytes">How many more bytes this branch and its nested branches may copy into <see cref="Seen"/>. If this byte count becomes
+    /// negative, copying stops and the transaction must be refused.</param>
     internal IEnumerable Choose(VersionStore store, ChangeId asOf, StrongBox<long> maxSeenBytes)
     {
         for (int i = 0; i < plan.Compares.Length && FailedCompare < 0; i++)

@@ -37,8 +37,8 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
     {
-        // Rules versions before 4 forbid large transactions and duplicate keys. A forbidden transaction is still a well-formed entry, so refuse it instead of
-        // stopping the node.
+        // Rules versions before 4 forbid large transactions and duplicate keys. A transaction that breaks these rules is not malformed, so return an error
+        // instead of stopping the node.
         if (entry.State.Rules < RulesVersion.V4 && _plan.CheckPlain() is not null)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);
@@ -48,7 +48,8 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
         return entry.Result;
     }
 
-    /// <summary>Decodes a transaction in a temporary buffer. The result must not refer to that buffer.</summary>
+    /// <summary>Decodes a transaction in a temporary buffer. The value that <paramref name="inspect"/> returns must not reference the temporary
+    /// buffer.</summary>
     private static T Inspect<T>(ReadOnlySpan<byte> bytes, Func<string?, TransactionPlan, T> inspect)
     {
         // Large buffers are not rented, because the shared pool would retain a buffer per thread and per core.

@@ -15,8 +15,8 @@ namespace RaftStore.Kv.Commands.Transactions;
 /// <param name="state">The state that the transaction changes; null for a read-only transaction that bypasses the log.</param>
 internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionBounds readable, KvState? state = null)
 {
-    /// <summary>One log entry may write this many bytes, or 1/16 of the quota if that is more. The limit is needed because overwritten versions stay in memory
-    /// until the entry is fully applied.</summary>
+    /// <summary>One log entry may write this many bytes, or 1/16 of the quota if that is more. An entry's writes must be limited, because overwritten versions
+    /// stay in memory until the entry is fully applied.</summary>
     private const long MaxPutBytes = 32 << 20;
 
     /// <summary>The maximum number of bytes that a deferred read adds to a result, not counting the encoded query.</summary>
@@ -24,19 +24,20 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
     private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
 
-    /// <summary>True before rules version 3, when the result holds all items inline and must be measured in advance.</summary>
+    /// <summary>True if the result's size must be computed in advance, because reads cannot be deferred (before rules version 3).</summary>
     private readonly bool _measuresRanges = state is { Rules: < RulesVersion.V3 };
 
-    /// <summary>The keys put so far, and the bytes that each would add to a result. The list stays empty if there is no limit on the size of ranges.</summary>
+    /// <summary>The keys that the transaction has put so far, each with the size that its item would have in a read's result. Puts are recorded only if the
+    /// size of ranges is limited.</summary>
     private readonly List<(byte[] Key, long ResultBytes)> _puts = [];
 
     /// <summary>The ranges of the deletes seen so far.</summary>
     private readonly List<KeyRange> _deletes = [];
 
-    /// <summary>One lease id for each put that attaches its key to a different lease.</summary>
+    /// <summary>The target lease of each put that moves its key to another lease.</summary>
     private readonly List<long> _leased = [];
 
-    /// <summary>The number of keys in the ranges to compare, delete and return. Operations on a single key are not counted.</summary>
+    /// <summary>The number of keys in the ranges to compare, delete and return. Single-key operations do not add to this key count.</summary>
     private long _rangeKeys;
     private long _resultBytes;
     private long _putBytes;
@@ -51,7 +52,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>After <see cref="Check"/>: the prefix quota that the transaction would exceed, or null.</summary>
     internal PrefixQuota? Exceeded { get; private set; }
 
-    /// <summary>The limit on the range items that the result may contain. Valid only after <see cref="Check"/>.</summary>
+    /// <summary>The budget for the items that range operations return inline in the result. Valid only after <see cref="Check"/>.</summary>
     internal InlineItemBudget Inline => _measuresRanges
         ? InlineItemBudget.Unlimited
         : InlineItemBudget.Default with { Bytes = Math.Min(InlineItemBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes) };
@@ -59,7 +60,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     private bool CountsKeys => _measuresRanges || limits.MaxRangeKeys != KvLimits.None;
 
     /// <summary>Chooses the branch and checks it against the limits. The work is done lazily, so the caller can pause at each yield.</summary>
-    /// <param name="chosen">A new branch object for the plan, which this method fills in.</param>
+    /// <param name="chosen">A new object in which this method records the chosen branch.</param>
     internal IEnumerable Check(TransactionPlan plan, TransactionBranch chosen)
     {
         if (CountsKeys && ((_rangeKeys = CountCompared(plan)) > limits.MaxRangeKeys
@@ -95,15 +96,14 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     private long CountCompared(TransactionPlan plan) => plan.Compares.Sum(compare => compare.Range is { } range ? store.Count(range, asOf) : 0)
         + plan.Success.Concat(plan.Failure).Sum(operation => operation.Nested is { } nested ? CountCompared(nested) : 0);
 
-    /// <summary>True if a put depends on the key's previous version. A put needs the previous version to keep the key's value or lease. A put that names a
-    /// single-key lease also needs the previous version, because the lease ends when its key changes.</summary>
+    /// <summary>True if a put depends on the key's previous version. A put that keeps the key's value or lease must read them from the key's previous version.
+    /// A put that specifies an existing single-key lease also depends on the previous version, because changing the key ends that lease.</summary>
     private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == LeaseBindingKind.Kept
         || (put.Lease.Kind == LeaseBindingKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsSingleKey: true });
 
-    /// <summary>True if a put needs a key's previous version, but an earlier operation changes that key. The up-front checks see only the state before the
-    /// transaction, so they cannot validate a put that depends on an earlier operation.</summary>
-    /// <param name="needed">The keys whose current value or lease a later put depends on. The method extends the set with the dependencies of this branch's
-    /// puts.</param>
+    /// <summary>True if a put depends on its key's previous version, and an earlier operation in the transaction changes the same key. The up-front checks see
+    /// only the state before the transaction, so they cannot validate a put that depends on an earlier operation.</summary>
+    /// <param name="needed">The keys whose current value or lease a later put depends on. This method adds the keys that this branch's puts depend on.</param>
     private bool ChangesNeededKey(TransactionBranch branch, SortedSet<byte[]> needed)
     {
         foreach ((ReadOnlyMemory<byte> command, TransactionBranch? nested) in Enumerable.Reverse(branch.Operations))
@@ -233,8 +233,8 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         _rangeKeys += query.IsSimple ? Math.Min(limit, count) : count;
         if (_measuresRanges)
         {
-            // Compute an upper bound on the result's size: the keys in the range that the transaction has not changed, plus the transaction's puts. Under rules
-            // version 1, the size estimate also includes the old versions of changed keys, and ignores KeysOnly.
+            // Compute an upper bound on the result's size, by adding the transaction's own puts to the range's unchanged keys. Under rules version 1, the size
+            // estimate also includes the old versions of changed keys, and ignores KeysOnly.
             bool isV1 = state!.Rules < RulesVersion.V2;
             RangeSet? changed = !isV1 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
             _resultBytes += seen.Sum(put => put.ResultBytes)

@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Commands.Transactions;
 
 /// <summary>One operation of a decoded transaction.</summary>
 /// <param name="Command">The operation's encoded command.</param>
-/// <param name="Nested">The decoded command if it is a transaction.</param>
+/// <param name="Nested">The decoded nested transaction; null if the operation is not a transaction.</param>
 internal readonly record struct PlannedOperation(ReadOnlyMemory<byte> Command, TransactionPlan? Nested);
 
 /// <summary>A decoded transaction.</summary>

@@ -57,8 +57,8 @@ internal sealed class TransactionQuotaCheck(KvState state)
         }
     }
 
-    /// <summary>The usage that the puts add to each quota. If the transaction deletes a key and then puts it, this method counts the key as new. The caller
-    /// subtracts the sizes of deleted keys.</summary>
+    /// <summary>The usage that the puts add to each quota. If the transaction deletes a key and then puts it, this method counts the key as new.
+    /// <see cref="Check"/> later subtracts the sizes of the deleted keys from this usage.</summary>
     private SortedDictionary<QuotaTable.Meter, QuotaUsageDelta> GrowthOfPuts(RangeSet deleted)
     {
         SortedDictionary<QuotaTable.Meter, QuotaUsageDelta> sums = new(InnermostFirst);

@@ -7,10 +7,11 @@ using RaftStore.Server.Middleware;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>A placeholder in a response for items that are still in the store. The items are encoded directly from the store while the client reads.
-/// Serializers see the placeholder as an empty list.</summary>
+/// To a serializer, a deferred list looks empty.</summary>
 internal sealed class DeferredKeyValueList : List<KeyValue>
 {
-    /// <summary>How many items to measure before yielding to other requests. Measuring this many items takes about as long as sending one chunk.</summary>
+    /// <summary>How many items to measure before yielding to other requests. Computing the encoded size of this many items takes about as long as sending one
+    /// chunk of a response.</summary>
     private const int ItemsPerTimeSlice = 8192;
 
     private readonly RangeCursor _cursor;
@@ -26,7 +27,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     public int LongestBytes { get; private set; }
 
     /// <summary>Reads the items of a range. A short range is read immediately. For a long range, only the encoded size is computed now; the items are read
-    /// while the response is sent. Deferred items require the reader to stay open until the request ends.</summary>
+    /// while the response is sent. If the result is a deferred list, the caller must keep the store's reader open until the request ends.</summary>
     /// <returns>The items, and whether the query's limit excluded any items.</returns>
     public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
     {
@@ -61,8 +62,8 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     public static int LengthOf(long number) => (BitOperations.Log2(unchecked((ulong)number) | 1) / 7) + 1;
 
     /// <summary>Writes a protobuf field's tag, followed by the field's numeric value or its length.</summary>
-    /// <param name="field">The field number, which must be below 16.</param>
-    /// <returns>The part of <paramref name="target"/> after the written bytes.</returns>
+    /// <param name="field">The protobuf field number, which must be below 16 so that the tag fits into one byte.</param>
+    /// <returns>The unused remainder of the <paramref name="target"/> buffer.</returns>
     public static Span<byte> WriteField(Span<byte> target, int field, long number, bool isLength)
     {
         int length = 0;

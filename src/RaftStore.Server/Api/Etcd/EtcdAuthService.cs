@@ -137,7 +137,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
         rules.IsEnabled && request.Role == AuthRole.Root ? throw EtcdErrors.InvalidAuthManagement()
         : AuthService.RemoveRole(rules, FindRole(rules, request.Role)).Change!);
 
-    /// <summary>Grants a role a permission for a range. This replaces any permission that the role has for the same range.</summary>
+    /// <summary>Grants a role a permission for a range. If the role already has a permission for the same range, the new permission replaces it.</summary>
     public Task<HeaderResponse> GrantPermissionAsync(EtcdCall call, RoleGrantPermissionRequest request)
     {
         Permission asked = request.Perm ?? throw EtcdErrors.Invalid("permission not given");

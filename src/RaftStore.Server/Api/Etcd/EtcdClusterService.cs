@@ -6,7 +6,7 @@ using Member = RaftStore.Raft.Membership.Member;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>etcd's service <c>Cluster</c>. As in etcd, these responses have no revision.</summary>
+/// <summary>etcd's service <c>Cluster</c>. As in etcd, the responses of this service have no revision in their header.</summary>
 internal sealed class EtcdClusterService(NodeService node, KvService store, MemberService members, ServerSettings settings)
 {
     /// <summary>Lists the members. Read replicas are listed as learners, so that tools count no vote for them and auto-sync leaves them out.</summary>

@@ -25,7 +25,8 @@ internal static class EtcdErrors
 
     public static RpcException DuplicateKey() => Invalid("duplicate key given in txn request");
 
-    /// <summary>etcd's error for overload. The message must match etcd's, so the reason and the retry delay go in the trailers.</summary>
+    /// <summary>etcd's error for overload. The error message must be identical to etcd's, so the reason and the retry delay are sent in gRPC
+    /// trailers.</summary>
     public static RpcException TooManyRequests(Problem reason) => new(
         Of(StatusCode.ResourceExhausted, "too many requests").Status,
         new Metadata

@@ -33,7 +33,8 @@ internal static class EtcdMessages
     public static KeyValue? ToMessage(this KvItem? item) => item?.ToMessage();
 
     /// <summary>Converts etcd's key and range end into a key range.</summary>
-    /// <param name="end">Empty for one key; a zero byte for all keys at or after <paramref name="key"/>.</param>
+    /// <param name="end">The end of the range. An empty range end selects a single key, and a zero byte selects all keys from <paramref name="key"/>
+    /// onwards.</param>
     public static KeyRange ToRange(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end)
     {
         if (key.IsEmpty)

@@ -23,8 +23,8 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
 
     /// <summary>Adds a method with one request and one response.</summary>
     /// <param name="jsonPaths">The method's paths in the JSON gateway, without the version prefix.</param>
-    /// <remarks>A unary method is mapped as a stream of one message. On the wire, a one-message stream is identical to a unary call. With a stream, the handler
-    /// can wait until the client has read the response.</remarks>
+    /// <remarks>A unary method is mapped as a stream of one message. On the wire, a one-message stream is identical to a unary call. Unlike a unary handler, a
+    /// streaming handler can wait until the client has read the response.</remarks>
     public EtcdMethod Unary<TRequest, TResponse>(
         Method<TRequest, TResponse> method, RequiredPermission permission, Func<EtcdCall, TRequest, Task<TResponse>> handler, params string[] jsonPaths)
         where TRequest : class, new()

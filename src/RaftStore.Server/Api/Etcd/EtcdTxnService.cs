@@ -21,8 +21,8 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
         using IDisposable? permit = call.Http is { } http ? memory.HoldParts(http, parts) : null;
         KvTransaction transaction = ToTransaction(request);
 
-        // Transactions from kvctl mirror get a higher size limit. The mirror adds a checkpoint key to transactions that may already be at the limit. The mirror
-        // also performs a whole resync in a single transaction.
+        // Transactions from kvctl mirror get a higher size limit. The kvctl mirror command adds a checkpoint key to each transaction, even if the transaction
+        // is already at the size limit. In addition, kvctl mirror sends a whole resync as a single transaction.
         bool isMirrored = request.Compare is [var guard] && MirrorKeys.Contains(guard.Key.Span);
         int mirrorBytes = isMirrored ? (int)Math.Min(node.Budget.TotalBytes / MirrorShare, HardLimits.MaxValueBytes) : 0;
         int uncountedBytes = (parts * PartOverheadBytes) + mirrorBytes;
@@ -117,7 +117,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
         List<ResponseOp> responses = new(requests.Count);
         for (int i = 0; i < requests.Count; i++)
         {
-            // Responses to operations before the first write carry the previous revision.
+            // Operations that precede the transaction's first write report the revision from before the transaction.
             KvResult part = result.Parts[i];
             header = header.Revision == part.Revision ? header : new ResponseHeader { Revision = part.Revision };
             responses.Add(requests[i] switch

@@ -42,8 +42,8 @@ internal static class EtcdTxnValidator
             ? hashes.Add(XxHash3.HashToUInt64(put.Key.Span)) : operation.RequestRange is not null);
     }
 
-    /// <param name="maxParts">The maximum length of each of the compare, success and failure lists. A nested transaction's limit is its parent's limit minus
-    /// the length of its parent's longest list.</param>
+    /// <param name="maxParts">The maximum length of each of the compare, success and failure lists. For a nested transaction, the maximum is reduced by the
+    /// length of the longest of those three lists in the parent.</param>
     private static int CheckParts(TxnRequest request, int maxParts)
     {
         (List<Compare> compares, List<RequestOp> success, List<RequestOp> failure) = (request.Compare ?? [], request.Success ?? [], request.Failure ?? []);

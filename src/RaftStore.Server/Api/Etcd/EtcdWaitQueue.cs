@@ -15,8 +15,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     /// <summary>The TTL of the lease that the server grants if the caller passes no lease.</summary>
     private const long LeaseTtlMs = 60_000;
 
-    /// <summary>How many times to retry leaving a queue. The retries last as long as the default lease TTL, after which the key expires unless the client
-    /// renews the lease.</summary>
+    /// <summary>How many times to retry leaving a queue. Together, the retries take as long as the default lease TTL. Once the lease TTL has passed, the
+    /// waiter's key expires unless the client renews the lease.</summary>
     private const int MaxLeaveRetries = 120;
 
     private static readonly TimeSpan LeaveRetryDelay = TimeSpan.FromMilliseconds(500);
@@ -24,9 +24,9 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     /// <summary>The key range that holds the waiters of the named queue.</summary>
     public static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
 
-    /// <summary>Adds an idempotency key that is derived from the caller's key in the queue. Calls with the same lock name and lease share one key in the queue.
-    /// One call may try to delete the shared key (<see cref="TryLeaveAsync"/>) while another call tries to protect it (<see cref="PinAsync"/>). Both writes use
-    /// the same idempotency key, so the store applies only the write that arrives first.</summary>
+    /// <summary>Returns a call context whose idempotency key is derived from the waiter's key. Calls with the same lock name and lease share one key in the
+    /// queue. If two calls share a key, one may try to delete the key (<see cref="TryLeaveAsync"/>) while the other tries to keep it (<see cref="PinAsync"/>).
+    /// Both methods use the same idempotency key, so the store applies only the write that arrives first.</summary>
     private static ServiceCallContext Idempotent(EtcdCall call, KeyValue own) => call.Service with
     {
         Caller = Caller.Cluster,
@@ -163,8 +163,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         ChangeOutcome left = await store.WriteAsync(once, new KvTransaction([isSame], isCreator ? delete : unlessOldest, new KvOperations()));
         if (left.Result.Status == KvStatus.TooManyKeys)
         {
-            // The store has reached its limit on idempotency keys, so retry the delete without one. Skip the delete if the key is first in the queue, because
-            // the key's owner then holds the lock.
+            // The store has reached its limit on idempotency keys, so retry the delete without an idempotency key. Skip the delete if the key is first in the
+            // queue, because the key's owner then holds the lock.
             await store.WriteAsync(once with { Guard = null }, new KvTransaction([isSame], unlessOldest, new KvOperations()));
         }
 

@@ -65,7 +65,7 @@ internal sealed class EtcdWatcher : IDisposable
     }
 
     /// <summary>Groups changes into responses. As in etcd, revisions from before the watch was created are sent in batches of <see cref="MaxRevisions"/>. Each
-    /// later revision has its own response. A revision is split only if the client allows fragments.</summary>
+    /// revision from after the watch was created is sent in its own response. A revision is split only if the client allows fragments.</summary>
     /// <returns>Each response, with the revision for its header and its size in memory.</returns>
     /// <param name="isEncoded">True for gRPC, where each event is encoded once and shared by all watches; false for JSON.</param>
     public IEnumerable<(WatchResponse Response, long Revision, long Bytes)> ToResponses(IReadOnlyList<WatchMessage> messages, bool isEncoded)

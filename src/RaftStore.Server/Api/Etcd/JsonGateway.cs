@@ -124,7 +124,8 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         }
     }
 
-    /// <param name="head">A JSON object with at least one field. The list is added to the JSON object as its last field.</param>
+    /// <param name="head">The rest of the response, serialized as a JSON object with at least one field. The list is added to the JSON object as its last
+    /// field.</param>
     private static async Task WriteListAsync<T>(HttpResponse http, ReadOnlyMemory<byte> head, string name, IEnumerable<T> elements, Func<T, Task> write)
     {
         http.BodyWriter.Write(head.Span[..^1]);

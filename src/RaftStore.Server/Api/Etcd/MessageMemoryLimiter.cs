@@ -118,8 +118,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
         ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
 
-    /// <summary>Charges memory per connection, so that one connection cannot starve the others. A reservation above a quarter of the capacity is charged to the
-    /// request instead of the connection. Only one request at a time may hold a reservation of that size.</summary>
+    /// <summary>Charges memory per connection, so that one connection cannot starve the others. If a request needs more than a quarter of the memory budget,
+    /// the memory is charged to the request instead of its connection. Only one request at a time may hold more than a quarter of the budget.</summary>
     private static MemoryLimiter.Permit Acquire(MemoryLimiter memory, HttpContext context, long bytes) =>
         memory.TryAcquire(bytes > memory.CapacityBytes / 4 ? context : ResponseMemoryLimiter.OwnerOf(context), bytes)
         ?? throw EtcdErrors.TooManyRequests(NoMemory);

@@ -17,7 +17,8 @@ internal sealed class WatchSession(
     /// <summary>The watch id in responses that concern either no watch or all watches.</summary>
     private const long NoWatch = -1;
 
-    /// <summary>The memory limit for past changes in one response, in bytes. A response with only one revision may exceed the limit.</summary>
+    /// <summary>The memory limit for past changes in one response, in bytes. A response may exceed this memory limit if it contains only one
+    /// revision.</summary>
     private const long MaxHistoryBytes = 32 << 20;
 
     /// <summary>How long a new watch waits for this node to catch up, in milliseconds.</summary>
@@ -174,8 +175,8 @@ internal sealed class WatchSession(
     private static string ReasonOf(RpcException error) => $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
 
     /// <summary>Assigns a watch its id, confirms it to the client, and starts sending its events.</summary>
-    /// <param name="stream">The source of the watch's events; null if the watch's start revision has been compacted. If this method throws, the caller still
-    /// owns the stream.</param>
+    /// <param name="stream">The source of the watch's events; null if the watch's start revision has been compacted. If this method throws, the caller must
+    /// dispose of the <see cref="WatchStream"/>.</param>
     private async Task AddAsync(WatchCreateRequest request, WatchStream? stream)
     {
         await _sendLock.WaitAsync(_end.Token);
@@ -248,7 +249,7 @@ internal sealed class WatchSession(
                 long revision = watch.Stream.Revision;
                 if (messages.Count > 0)
                 {
-                    // Http is set only for gRPC streams, not for JSON streams.
+                    // The call.Http property is set for gRPC streams, and is null for JSON streams.
                     foreach ((WatchResponse response, long last, long bytes) in watch.ToResponses(messages, isEncoded: call.Http is not null))
                     {
                         await SendAsync(response with { Header = node.HeaderAt(last) }, watch, bytes);
@@ -286,7 +287,8 @@ internal sealed class WatchSession(
         }
     }
 
-    /// <summary>Sends a progress notification. All watches of the stream have sent every change up to the notification's revision.</summary>
+    /// <summary>Sends a progress notification. A progress notification tells the client that every watch on the stream has sent all changes up to the given
+    /// revision.</summary>
     private async Task SendProgressAsync()
     {
         // Poll with exponential backoff, because a watch that starts at a future revision can delay the notification for a long time.

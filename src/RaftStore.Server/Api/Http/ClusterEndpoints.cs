@@ -82,7 +82,8 @@ internal sealed class ClusterEndpoints(
                 $"This node has no state hash for index {at}: it records one at every 1,000th applied index and keeps the last few.");
         }
 
-        // Exact totals would reveal when another user creates a key, and how long the value is.
+        // Only callers with the Metrics permission see the store's exact totals. Changes in the totals would reveal when another user creates a key, and how
+        // long its value is.
         bool showsTotals = view is not null
             && Authorizer.Check(new ServiceCallContext(request.Call.Caller, RequiredPermission.Metrics), view.Table<AuthView>()) is null;
         Contracts.NodeStatus body = Describe(status, hash, showsTotals);

@@ -9,7 +9,7 @@ namespace RaftStore.Server.Api.Http;
 
 /// <summary>Limits on the shape of a request body.</summary>
 /// <param name="MaxItems">The maximum total number of items in all lists. This limit keeps a long body from allocating millions of objects.</param>
-/// <param name="Items">The word for the list items in error messages.</param>
+/// <param name="Items">The noun that error messages use for the items of a list.</param>
 /// <param name="RepeatedField">The error type for a field that appears twice; null to report a generic invalid request.</param>
 internal sealed record JsonLimits(int MaxDepth = 4, int MaxItems = int.MaxValue, string Items = "list items", ProblemType? RepeatedField = null)
 {
@@ -140,7 +140,8 @@ internal static class JsonBody
                 case JsonTypeInfoKind.Enumerable when token == JsonTokenType.StartArray:
                     return CheckItems(info.ElementType!, field);
                 case JsonTypeInfoKind.None when type == typeof(JsonElement):
-                    // The handler checks the value's type. Decode strings now, so that invalid text throws here and not in the handler.
+                    // A JsonElement field accepts any JSON value, and the handler checks the value's type. Decode strings now, so that invalid text throws here
+                    // and not in the handler.
                     _ = token == JsonTokenType.String ? _reader.GetString() : null;
                     _reader.Skip();
                     return null;
@@ -201,8 +202,8 @@ internal static class JsonBody
         }
     }
 
-    /// <summary>Reads a key or value as UTF-8 bytes, without decoding base64. Decoding must wait, because the field that selects the encoding may come later in
-    /// the body.</summary>
+    /// <summary>Reads a key or value as UTF-8 bytes, without decoding base64. Base64 is decoded after parsing, because the field that selects the encoding may
+    /// come later in the body.</summary>
     private sealed class UndecodedBytesConverter : JsonConverter<ReadOnlyMemory<byte>>
     {
         public override ReadOnlyMemory<byte> Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)

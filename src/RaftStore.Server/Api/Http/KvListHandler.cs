@@ -56,8 +56,8 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
         RangeCursor items = read.Reader!.Read(new RangeQuery(range)
         {
-            // Revision 0 means the empty store in this API, but the latest revision in a RangeQuery. Read revision 1 instead of 0, because the store is empty
-            // at both.
+            // Revision 0 means the empty store in this API, but the latest revision in a RangeQuery. If the client asks for revision 0, read revision 1, at
+            // which the store is also empty.
             Revision = Math.Max(revision, 1),
             Limit = request.Limit > 0 || isStream ? request.Limit : KvRequest.MaxLimit,
             IsDescending = request.Reverse,

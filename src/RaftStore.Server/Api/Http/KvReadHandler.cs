@@ -81,7 +81,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         return read.Problem;
     }
 
-    /// <summary>Looks up the key. If the value is long, the item is returned without it.</summary>
+    /// <summary>Looks up the key. If the value is longer than <see cref="SliceBytes"/>, the returned item omits the value.</summary>
     /// <returns>The error to respond with, or null if <paramref name="item"/> was found.</returns>
     private static Problem? Find(KvRequest request, KvReader reader, EntityTag match, out KvItem item, out int valueBytes)
     {

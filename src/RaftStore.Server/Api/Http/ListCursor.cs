@@ -85,7 +85,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
                 "The cursor belongs to another query. Keep bounds, reverse and keys_only as they were, or start again without it.");
     }
 
-    /// <summary>Returns this cursor with its last key restored to full length. If the key was shortened to fit into a URL, the full key is looked up in the
+    /// <summary>Returns a copy of this cursor that has the complete last key. If the key was shortened to fit into a URL, the full key is looked up in the
     /// store.</summary>
     /// <param name="range">The key range being listed.</param>
     public ListCursor Resolve(KvReader reader, KeyRange range)

@@ -17,7 +17,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
     private const string DocumentName = "v1";
     private const string Octets = MediaTypeNames.Application.Octet;
 
-    /// <summary>All query parameters and headers. A name that begins with a capital letter is a header.</summary>
+    /// <summary>All query parameters and headers. Header names begin with a capital letter, and query parameter names do not.</summary>
     private static readonly Dictionary<string, (JsonSchemaType Type, string Description)> Parameters = new(StringComparer.Ordinal)
     {
         ["key"] = (JsonSchemaType.String, "A key, percent-encoded."),

@@ -16,7 +16,8 @@ internal static class RawJsonWriter
 
     private const int EscapeSliceBytes = BlockBytes / EscapeFactor;
 
-    /// <summary>How many bytes fit into a 4,096-byte Kestrel buffer, leaving space for chunk framing. A larger write would need an 8 KiB buffer.</summary>
+    /// <summary>How many bytes fit into a 4,096-byte Kestrel buffer, leaving space for chunk framing. For a larger write, Kestrel would need an 8 KiB
+    /// buffer.</summary>
     private const int BlockBytes = 4000;
 
     /// <summary>Escapes only what JSON requires: the response is never embedded in HTML.</summary>

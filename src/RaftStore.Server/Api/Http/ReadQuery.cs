@@ -2,11 +2,11 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>The query of a request that reads leases, a lock or the settings.</summary>
-/// <param name="IsStale"><c>consistency=stale</c>.</param>
-/// <param name="WantsKeys"><c>keys=true</c>.</param>
-/// <param name="Utf8"><c>encoding=utf8</c>.</param>
-/// <param name="Limit"><c>limit</c>; null if not given.</param>
+/// <summary>The query parameters for reading leases, a lock or the settings.</summary>
+/// <param name="IsStale">True if the query has <c>consistency=stale</c>.</param>
+/// <param name="WantsKeys">True if the query has <c>keys=true</c>.</param>
+/// <param name="Utf8">True if the query has <c>encoding=utf8</c>.</param>
+/// <param name="Limit">The <c>limit</c> parameter; null if not given.</param>
 internal readonly record struct ReadQuery(bool IsStale, bool WantsKeys, bool Utf8, int? Limit)
 {
     /// <summary>Parses a query.</summary>

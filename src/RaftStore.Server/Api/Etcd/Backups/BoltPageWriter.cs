@@ -11,10 +11,10 @@ namespace RaftStore.Server.Api.Etcd.Backups;
 /// </code></remarks>
 internal sealed class BoltPageWriter(IBufferWriter<byte> target)
 {
-    /// <summary>The page type of a branch, which points to child pages.</summary>
+    /// <summary>The type code of a branch page, which points to child pages.</summary>
     public const ushort Branch = 1;
 
-    /// <summary>The page type of a leaf, which holds keys and values.</summary>
+    /// <summary>The type code of a leaf page, which holds keys and values.</summary>
     public const ushort Leaf = 2;
 
     /// <summary>How many bytes fit into a page after its header.</summary>

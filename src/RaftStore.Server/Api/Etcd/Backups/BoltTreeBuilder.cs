@@ -4,7 +4,8 @@ namespace RaftStore.Server.Api.Etcd.Backups;
 
 /// <summary>Builds one level of a bucket's B+tree from keys in ascending order. Only one page is kept in memory. A full page is written to the file,
 /// and its first key is added to the level above.</summary>
-/// <remarks>A page has a 16-byte header per element, followed by the keys and values. The offset is the distance from an element's header to its key.
+/// <remarks>A page has a 16-byte header per element, followed by the keys and values. An element's offset field holds the distance from the element's header to
+/// its key.
 /// <code>
 /// leaf    u32 1 for a bucket, else 0 | u32 offset | u32 key's length | u32 value's length
 /// branch  u32 offset | u32 key's length | u64 child's page
@@ -17,16 +18,16 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Bolt
     private int _bytes;
     private BoltTreeBuilder? _above;
 
-    /// <summary>The kind of value that a level's keys point to.</summary>
+    /// <summary>What the elements on one level of the B+tree contain.</summary>
     internal enum BoltElementKind
     {
-        /// <summary>The keys point to the values of a bucket.</summary>
+        /// <summary>Each element is a key and its value.</summary>
         Values,
 
-        /// <summary>The keys point to buckets, as in the file's root page.</summary>
+        /// <summary>Each element is a named bucket, as in the file's root page.</summary>
         Buckets,
 
-        /// <summary>The keys point to pages of the next lower level.</summary>
+        /// <summary>Each element points to a child page, one level down in the B+tree.</summary>
         Pages,
     }
 
@@ -67,7 +68,7 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Bolt
         _above.Add(new BoltPageElement(first, default, WritePage(count)));
     }
 
-    /// <summary>Writes the first elements as a page, and returns its number.</summary>
+    /// <summary>Writes the first <paramref name="count"/> buffered elements as a page, and returns the page number.</summary>
     private long WritePage(int count)
     {
         int bytes = _elements.Take(count).Sum(element => element.Bytes);

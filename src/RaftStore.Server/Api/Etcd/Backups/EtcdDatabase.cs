@@ -15,7 +15,8 @@ internal static class EtcdDatabase
         KvView view = reader.View;
         (string, IEnumerable<Row>)[] buckets = [("key", Keys(reader.ItemsByRevision())), ("lease", Leases(view)), ("meta", Compaction(view.Revision))];
 
-        // The file header contains the page count, and the stream cannot seek. The file is therefore generated twice, and the first pass only counts the pages.
+        // The file header contains the page count, and the header cannot be updated after it is sent. Generate the file twice: once to count the pages, and
+        // once to send them.
         ArrayBufferWriter<byte> discarded = new();
         BoltPageWriter counted = new(discarded);
         foreach (long _ in Write(buckets, counted, pageCount: 0))

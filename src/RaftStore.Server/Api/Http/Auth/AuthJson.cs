@@ -23,8 +23,8 @@ internal static class AuthJson
     public static Problem? CheckName(string name) => AuthRecord.IsPlainName(name) ? null
         : JsonBody.Invalid($"A name has 1 to {AuthRecord.MaxPlainNameLength} letters, digits, '.', '_' or '-'; '{name}' does not.");
 
-    /// <summary>Checks a request for a token.</summary>
-    /// <param name="ttlMs">0 for a token that never expires.</param>
+    /// <summary>Validates a request to create a token.</summary>
+    /// <param name="ttlMs">The token's lifetime in milliseconds; 0 if the token never expires.</param>
     /// <returns>The error, or null.</returns>
     public static Problem? Validate(CreateTokenRequest body, out long ttlMs)
     {

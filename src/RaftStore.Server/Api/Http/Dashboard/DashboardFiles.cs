@@ -5,7 +5,8 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http.Dashboard;
 
-/// <summary><c>/ui/</c>: the dashboard's files, which are embedded in this assembly. The files contain no stored data, so anybody may read them.</summary>
+/// <summary><c>/ui/</c>: the dashboard's files, which are embedded in this assembly. The dashboard's files contain no data from the store, so they are served
+/// without authentication.</summary>
 internal sealed class DashboardFiles(CommonHeaders common)
 {
     /// <summary>The content security policy, which lets the dashboard use only this node's files and API. The Trusted Types directives stop scripts from
@@ -16,11 +17,11 @@ internal sealed class DashboardFiles(CommonHeaders common)
     private const string Prefix = "/ui/";
     private const int SliceBytes = 16 << 10;
 
-    /// <summary>The entity tag of each file, by resource name. A resource's name is its path.</summary>
+    /// <summary>The entity tag of each file, by resource name. Each embedded resource is named after its URL path.</summary>
     private readonly Lazy<Dictionary<string, string>> _tags = new(() => typeof(DashboardFiles).Assembly.GetManifestResourceNames()
         .Where(name => name.StartsWith(Prefix, StringComparison.Ordinal)).ToDictionary(name => name, TagOf, StringComparer.Ordinal));
 
-    /// <summary>Handles <c>GET /ui</c>. The location is relative, so it also works behind a proxy that adds a path.</summary>
+    /// <summary>Handles <c>GET /ui</c>. The redirect uses a relative URL, so it also works behind a proxy that adds a path prefix.</summary>
     public ValueTask<Problem?> RedirectAsync(HttpContext context, ApiRequest request)
     {
         common.Apply(context.Response);

@@ -21,7 +21,7 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
     /// <summary>Limits the sockets and buffers that dashboards can use, per member.</summary>
     private const int MaxConnections = 4;
 
-    /// <summary>A healthy member responds from memory, or after waiting 500 ms for the leader.</summary>
+    /// <summary>The timeout for a proxied request. A healthy member responds at once, or after waiting at most 500 ms for the leader.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
@@ -50,8 +50,8 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
             return Unreachable($"{member.Name} has not published a usable client URL. Check its --advertise.");
         }
 
-        // A client certificate cannot be forwarded. Return an error that explains this limitation, because the target member would only report missing
-        // credentials.
+        // A client certificate cannot be forwarded. If the caller has only a certificate, ask the caller to log in, because the target member would just report
+        // missing credentials.
         string? credentials = context.Request.Headers.Authorization is [{ Length: > 0 } given] ? given : null;
         if (credentials is null && settings.Tls is not null && (permissions.Rules is not { IsEnabled: false } || permissions.CheckCaughtUp() is not null))
         {

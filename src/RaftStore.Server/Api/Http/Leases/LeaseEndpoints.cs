@@ -32,7 +32,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
 
-    /// <summary>Handles <c>POST /v1/sessions</c>. A session is a lease that lasts as long as the store keeps the result of an idempotent write.</summary>
+    /// <summary>Handles <c>POST /v1/sessions</c>. A session is a lease whose TTL equals the retention time for the results of idempotent writes.</summary>
     public async ValueTask<Problem?> OpenSessionAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)

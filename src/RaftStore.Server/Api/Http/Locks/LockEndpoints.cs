@@ -26,8 +26,8 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
             : GetAsync(context, request, name);
     }
 
-    /// <summary>Derives the lock's owner from the idempotency key and the account. A retry gets the same owner, but another account with the same idempotency
-    /// key gets a different owner.</summary>
+    /// <summary>Derives the lock's owner from the idempotency key and the account. A retried lock request gets the same owner name. Two accounts that use the
+    /// same idempotency key get different owner names.</summary>
     private static string DefaultOwner(in ServiceCallContext call) => call.Guard?.OnceKey switch
     {
         null => "",

@@ -19,7 +19,8 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         (TransactionRequest body, Problem? invalid) = await bodies.ReadJsonAsync<TransactionRequest>(context, request, TransactionParser.Limits);
         KvTransaction transaction = null!;
 
-        // The response may be long, and a client with too many unread responses is refused. Check for unread responses before the transaction writes anything.
+        // A transaction's response may be long, so refuse a client that already has too many unread responses. Refuse the client now, before the transaction
+        // writes anything.
         if ((invalid ?? TransactionParser.Parse(body, out transaction) ?? SlowClientLimiter.Check(context)) is { } refusedBefore)
         {
             return refusedBefore;
@@ -58,7 +59,8 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
             problem = OutcomeMapper.Of(lost);
         }
 
-        // An ordinary error tells the client that nothing was written, so return one only for a read-only transaction.
+        // An ordinary error would tell the client that nothing was written. If the transaction contains writes, report instead that it ran but that its result
+        // is unavailable.
         return problem is null || onlyReads ? problem : OutcomeMapper.OfResult(outcome.Result.LimitTo(0));
     }
 }

@@ -101,8 +101,8 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
         }
     }
 
-    /// <summary>The items that a delete removed. A single-key delete returns its item in <c>Previous</c>, and a range delete returns its items in
-    /// <c>Parts</c>.</summary>
+    /// <summary>The items that a delete removed. The result's <c>Previous</c> property holds the item of a single-key delete, and its <c>Parts</c> property
+    /// holds the items of a range delete.</summary>
     private static IEnumerable<KvItem> ItemsOf(KvResult result) => result.Previous is { } one ? [one] : result.Parts.Select(part => part.Previous!.Value);
 
     private async ValueTask<bool> WriteItemsAsync(IEnumerable<KvItem> items)

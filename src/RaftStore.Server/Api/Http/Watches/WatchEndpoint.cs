@@ -47,15 +47,15 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
                 await stream.ReadAsync(messages, progress, host.Stopping);
                 if (messages.Count == 0 && stream.ResumeAt == 0 && stream.IsStalled)
                 {
-                    // End the stream, because this node has stopped receiving changes. If progress events continued, the client would stay on this stalled node
-                    // instead of trying another node.
+                    // End the stream, because this node has stopped receiving changes. If a stalled node kept sending progress events, the client would never
+                    // try another node.
                     break;
                 }
             }
         }
         catch (OperationCanceledException) when (host.Stopping.IsCancellationRequested)
         {
-            // The client notices the end of the stream, and continues on another node.
+            // This node is stopping, so end the stream. The client then resumes the watch on another node.
         }
         catch (AccessDeniedException)
         {

@@ -20,7 +20,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
 
     private static readonly StreamPipeWriterOptions LeaveOpen = new(leaveOpen: true);
 
-    /// <summary>Set when the server has to wait for the client to read, and cleared when the client has caught up.</summary>
+    /// <summary>True if the server has had to wait for the client to read, and the client has not caught up since.</summary>
     private bool _isSlow;
 
     /// <summary>Sends the messages that the watch has just read. If there are no messages, sends a progress event or reports that the watch has
