@@ -10,8 +10,10 @@ namespace RaftStore.Cluster.Transport;
 /// <remarks>
 /// Little-endian:
 /// <code>
-/// 0  u32  "RSP1" (0x31505352), to detect anything that is not a peer, such as an HTTP request 4  u32  length of the message in bytes 8  u32  CRC-32C of the
-/// message 12  the message: HandshakeRequest, HandshakeResponse or BootstrapMessage (RaftStore.Node)
+///  0  u32  "RSP1" (0x31505352), to detect anything that is not a peer, such as an HTTP request
+///  4  u32  length of the message in bytes
+///  8  u32  CRC-32C of the message
+/// 12  the message: HandshakeRequest, HandshakeResponse or BootstrapMessage (RaftStore.Node)
 /// </code>
 /// </remarks>
 internal static class HandshakeFrames

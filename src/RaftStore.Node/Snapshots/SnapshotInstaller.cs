@@ -38,7 +38,7 @@ internal sealed class SnapshotInstaller(
         }
         else
         {
-            worker.Enqueue(new SkipSnapshotJob());
+            worker.Enqueue(new SkipSnapshotLoadJob());
             retention.Purge(Math.Min(scheduler.LatestIndex, applier.Last.Index));
         }
     }

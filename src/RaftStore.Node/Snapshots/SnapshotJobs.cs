@@ -62,7 +62,7 @@ internal sealed record ReceiveProgressEvent(NodeId Sender, long Term, EntryId La
 internal sealed record SnapshotNoSpaceEvent(long NeededBytes);
 
 /// <summary>A received snapshot is complete, checked, and durable under its final name. The event loop must respond with <see cref="LoadSnapshotJob"/> or
-/// <see cref="SkipSnapshotJob"/> before the worker reports another snapshot.</summary>
+/// <see cref="SkipSnapshotLoadJob"/> before the worker reports another snapshot.</summary>
 internal sealed record SnapshotReceivedEvent(NodeId Sender, long Term, SnapshotMetadata Metadata);
 
 /// <summary>Load the state from the newest snapshot.</summary>
@@ -70,7 +70,7 @@ internal sealed record SnapshotReceivedEvent(NodeId Sender, long Term, SnapshotM
 internal sealed record LoadSnapshotJob(SnapshotMetadata Metadata, KvStore? Dropped = null);
 
 /// <summary>Skip loading the snapshot that was just received, because this node's log already has the entries that it covers.</summary>
-internal sealed record SkipSnapshotJob;
+internal sealed record SkipSnapshotLoadJob;
 
 /// <summary>How much of a snapshot is loaded.</summary>
 internal sealed record LoadProgressEvent(EntryId LastIncluded, long DoneBytes);

@@ -224,7 +224,7 @@ public sealed class SnapshotWorker
                 _receiver.Decided();
                 _loader.Begin(load);
                 break;
-            case SkipSnapshotJob:
+            case SkipSnapshotLoadJob:
                 _receiver.Decided();
                 break;
             case MarkQuarantineJob mark:
