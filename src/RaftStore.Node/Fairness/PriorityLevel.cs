@@ -17,9 +17,6 @@ public readonly record struct PriorityLevelStats(long Seats, long UsedSeats, int
 /// 8290) gives a similar priority to senders with little traffic.</remarks>
 public sealed class PriorityLevel : IDisposable
 {
-    /// <summary>The extra capacity reserved for cheap requests is the concurrency limit divided by this number.</summary>
-    private const int ReserveDivisor = 8;
-
     /// <summary>How often waiting requests are checked for timeouts.</summary>
     private static readonly TimeSpan SweepInterval = TimeSpan.FromMilliseconds(50);
 
@@ -63,6 +60,9 @@ public sealed class PriorityLevel : IDisposable
 
     /// <summary>True if a new request need not wait.</summary>
     public bool HasFreeSeat => Volatile.Read(ref _waiting) == 0 && Volatile.Read(ref _usedSeats) < Limit;
+
+    /// <summary>The number of extra seats for cheap requests: an eighth of the concurrency limit.</summary>
+    public long ReserveSeats => Limit / 8;
 
     /// <summary>The current load, and the totals since the start.</summary>
     public PriorityLevelStats Load
@@ -114,7 +114,7 @@ public sealed class PriorityLevel : IDisposable
             request.ArrivedUs = NowUs;
             _fairQueue.Enqueue(request);
             _totals.Queued++;
-            if (_fairQueue.Next == request && Volatile.Read(ref _usedReserve) + request.Cost <= Limit / ReserveDivisor)
+            if (_fairQueue.Next == request && Volatile.Read(ref _usedReserve) + request.Cost <= ReserveSeats)
             {
                 Start(_fairQueue.Dequeue(), request.ArrivedUs, isReserve: true);
             }

@@ -18,12 +18,13 @@ public sealed class FairQueuingTests
     {
         await using TestServer server = await TestServer.StartReadyAsync();
         using EtcdCaller etcd = new(server.BaseAddress);
-        ConcurrencyPermit seats = TakeAll(server, "writes");
+        Action release = TakeAll(server, "writes");
 
         Task<HttpResponseMessage> http = server.Client.PutAsync("/v1/kv/http", Json("x"));
         Task<HttpResponseMessage> gateway = server.Client.PostAsync("/v3/kv/put", Json("""{"key":"eA=="}"""));
         RpcException grpc = await Assert.ThrowsAsync<RpcException>(() => etcd.PutAsync("grpc", "x"));
-        seats.Release(isSample: false);
+        await Task.WhenAll(http, gateway);
+        release();
 
         Assert.Contains("for the share of address 127.0.0.1 in the queue for writes", await ProblemAssert.IsAsync(ProblemType.RateLimited, await http));
         Assert.NotNull((await http).Headers.RetryAfter?.Delta);
@@ -42,7 +43,7 @@ public sealed class FairQueuingTests
         await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"));
         using HttpResponseMessage granted = await server.Client.PostAsync("/v1/leases", Json("""{"ttl":"10m"}"""));
         string renew = $"/v1/leases/{(await OneNode.JsonAsync(granted))["id"]}/keepalive";
-        ConcurrencyPermit[] seats = [TakeAll(server, "writes"), TakeAll(server, "reads"), TakeAll(server, "scans")];
+        Action release = TakeAll(server, "writes") + TakeAll(server, "reads") + TakeAll(server, "scans");
         Task<HttpResponseMessage>[] waiting =
             [server.Client.PutAsync("/v1/kv/x", Json("x")), server.Client.GetAsync("/v1/kv"), server.Client.GetAsync("/v1/kv?consistency=stale")];
         await TestServer.UntilAsync(() => Task.FromResult(Levels(server).Sum(level => level.Load.Waiting) == 3), "all three requests are queued");
@@ -54,7 +55,7 @@ public sealed class FairQueuingTests
         Assert.Equal(HttpStatusCode.OK, (await server.Client.PatchAsync("/v1/cluster/settings", Json("""{"historyAge":"1h"}"""))).StatusCode);
         Assert.Contains("""{"client":"address 127.0.0.1","level":"writes","waiting":1}""", await server.Client.GetStringAsync("/v1/status"));
 
-        Array.ForEach(seats, held => held.Release(isSample: false));
+        release();
         Assert.All(await Task.WhenAll(waiting), response => Assert.Equal(HttpStatusCode.OK, response.StatusCode));
         await TestServer.UntilAsync(() => Task.FromResult(Levels(server).All(level => level.Load.UsedSeats == 0)), "every seat is released");
     }
@@ -65,13 +66,13 @@ public sealed class FairQueuingTests
         await using TestServer server = await TestServer.StartReadyAsync();
         using EtcdCaller etcd = new(server.BaseAddress);
         long revision = await etcd.PutAsync("x", "old");
-        ConcurrencyPermit seats = TakeAll(server, "scans");
+        Action release = TakeAll(server, "scans");
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
         await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = "x"u8.ToArray(), StartRevision = revision } });
         Assert.True((await EtcdCaller.NextAsync(stream)).Created);
         await TestServer.UntilAsync(() => server.HasMetricAsync("""raftstore_queue_waiting{level="scans"} 1"""), "the watch is queued");
 
-        seats.Release(isSample: false);
+        release();
 
         Assert.Single((await EtcdCaller.NextAsync(stream)).Events!);
         await TestServer.UntilAsync(() => Task.FromResult(Levels(server).All(level => level.Load.UsedSeats == 0)), "every seat is released");
@@ -84,15 +85,16 @@ public sealed class FairQueuingTests
     {
         await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"));
         PriorityLevel scans = Levels(server).Single(level => level.Name == "scans");
-        ConcurrencyPermit seats = TakeAll(server, "scans");
+        Action release = TakeAll(server, "scans");
         QueuedRequest filler = new(scans, new RequestFlowId("other", 1), cost: 1) { Bytes = (int)Math.Min(scans.MaxWaitingBytes, 1 << 30) };
         filler.OnCompleted(() => filler.Seats.Release(isSample: false));
         Task<HttpResponseMessage> list = server.Client.GetAsync("/v1/kv");
         await TestServer.UntilAsync(() => Task.FromResult(scans.Load.Waiting == 2), "the list is queued");
 
+        long queued = scans.Load.Queued;
         Task<HttpResponseMessage> write = server.Client.PostAsync(path, Json("{}" + new string(' ', 100_000)));
-        await TestServer.UntilAsync(() => Task.FromResult(scans.Load.Queued == 3), "the body has reached the queue");
-        seats.Release(isSample: false);
+        await TestServer.UntilAsync(() => Task.FromResult(scans.Load.Queued > queued), "the body has reached the queue");
+        release();
 
         Assert.Equal(HttpStatusCode.TooManyRequests, (await write).StatusCode);
         Assert.NotNull((await write).Headers.RetryAfter?.Delta);
@@ -106,14 +108,14 @@ public sealed class FairQueuingTests
         using EtcdCaller greedy = new(server.BaseAddress, sharesOneConnection: true);
         using EtcdCaller modest = new(server.BaseAddress);
         PriorityLevel writes = Levels(server).Single(level => level.Name == "writes");
-        ConcurrencyPermit seats = TakeAll(server, "writes");
+        Action release = TakeAll(server, "writes");
         List<Task> puts = [];
         while (await IsQueuedAsync(greedy))
         {
         }
 
         bool isQueued = await IsQueuedAsync(modest);
-        seats.Release(isSample: false);
+        release();
         await Task.WhenAll(puts).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
 
         Assert.True(isQueued);
@@ -141,9 +143,22 @@ public sealed class FairQueuingTests
 
     private static IReadOnlyList<PriorityLevel> Levels(TestServer server) => server.Service<FairQueuing>().Levels;
 
-    private static ConcurrencyPermit TakeAll(TestServer server, string level)
+    /// <summary>Takes every seat of a priority level, including the reserve for cheap requests.</summary>
+    /// <returns>An action that releases the seats.</returns>
+    private static Action TakeAll(TestServer server, string name)
     {
-        Assert.True(Levels(server).Single(one => one.Name == level).TryTake(cost: 1_000_000, out ConcurrencyPermit seats));
-        return seats;
+        PriorityLevel level = Levels(server).Single(one => one.Name == name);
+        Assert.True(level.TryTake(cost: 1_000_000, out ConcurrencyPermit seats));
+        QueuedRequest reserve = new(level, new RequestFlowId("test", 0), level.ReserveSeats);
+        if (reserve.Cost > 0)
+        {
+            reserve.OnCompleted(() => { });
+        }
+
+        return () =>
+        {
+            reserve.Seats.Release(isSample: false);
+            seats.Release(isSample: false);
+        };
     }
 }
