@@ -5,13 +5,12 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>Reads the bodies of all requests. Each endpoint sets its own limit (<see cref="EndpointPolicy.BodyLimit"/>); all endpoints share the memory for
 /// bodies that are still arriving.</summary>
-internal sealed class BodyReader(ServerSettings settings) : IDisposable
+internal sealed class BodyReader(ServerSettings settings, NodeService node) : IDisposable
 {
     /// <summary>How long to wait before aborting a connection. The wait lets the error response reach the client.</summary>
     private static readonly TimeSpan AbortDelay = TimeSpan.FromMilliseconds(100);
 
-    private readonly RequestBodyBudget _arriving = new(
-        RequestBodyBudget.MaxBytesFor(settings.MaxMemoryBytes), TimeProvider.System, () => GC.GetTotalMemory(false) > settings.MaxMemoryBytes / 4 * 3);
+    private readonly RequestBodyBudget _arriving = new(RequestBodyBudget.MaxBytesFor(node.Budget.TotalBytes), TimeProvider.System, () => node.IsHeapNearLimit);
 
     /// <summary>The total bytes of all partly received bodies.</summary>
     public long ArrivingBytes => _arriving.Bytes;

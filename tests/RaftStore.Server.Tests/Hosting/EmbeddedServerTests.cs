@@ -114,6 +114,19 @@ public sealed class EmbeddedServerTests : IDisposable
     }
 
     [Fact]
+    public async Task Put_HostsHeapExceedsTheNodesBudget_IsAccepted()
+    {
+        byte[] hostsData = new byte[128 << 20];
+        await using RaftStoreServer server = await RaftStoreServer.StartAsync(new() { DataDirectory = _data.FullName, MaxMemoryBytes = hostsData.Length });
+        await server.WaitUntilReadyAsync().WaitAsync(Deadline);
+
+        using HttpResponseMessage response = await _client.PutAsync(new Uri(server.ClientUrls[0], "/v1/kv/large"), new ByteArrayContent(new byte[500_000]));
+
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+        GC.KeepAlive(hostsData);
+    }
+
+    [Fact]
     public async Task Server_OnThePortableFileSystem_KeepsItsDataOverARestartAndWarns()
     {
         using LineLogger log = new();

@@ -3,6 +3,7 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Middleware;
 
@@ -14,7 +15,7 @@ public sealed class BodyReaderTests(OneNode node) : IDisposable
 
     private static readonly EndpointPolicy Route = new() { BodyLimit = BodyLimits.Json(MaxBytes) };
 
-    private readonly BodyReader _bodies = new(node.Server.Service<ServerSettings>());
+    private readonly BodyReader _bodies = new(node.Server.Service<ServerSettings>(), node.Server.Service<NodeService>());
 
     public void Dispose() => _bodies.Dispose();
 
