@@ -45,7 +45,7 @@ internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, T
     }
 
     /// <summary>Encodes a time as big-endian bytes, so that the store can compare times byte by byte.</summary>
-    private static StoreBytes Sortable(long ticks)
+    private static ByteSequence Sortable(long ticks)
     {
         byte[] bytes = new byte[sizeof(long)];
         BinaryPrimitives.WriteInt64BigEndian(bytes, ticks);
@@ -61,8 +61,8 @@ internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, T
     {
         long nowTicks = NowTicks;
         string deadlineKey = keys.Deadline(entryKey);
-        StoreBytes now = Sortable(nowTicks);
-        StoreBytes deadline = Sortable(nowTicks + expiration.SlidingTicks);
+        ByteSequence now = Sortable(nowTicks);
+        ByteSequence deadline = Sortable(nowTicks + expiration.SlidingTicks);
         TxnResult result = await client.Txn()
             .IfRevision(entryKey, stored.ModRevision).IfValue(deadlineKey, now, TxnOperator.Greater).IfValue(deadlineKey, deadline, TxnOperator.Less)
             .Put(deadlineKey, deadline, expiration.Ttl(nowTicks))

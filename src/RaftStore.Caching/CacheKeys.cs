@@ -32,5 +32,5 @@ internal sealed class CacheKeys(string prefix)
     public KeyRange Range(string start) => KeyRange.Prefix(_plainPrefix + start);
 
     /// <summary>Converts a store key from a <see cref="Range"/> back to its cache key.</summary>
-    public string CacheKey(StoreBytes entryKey) => entryKey.ToString()[_plainPrefix.Length..];
+    public string CacheKey(ByteSequence entryKey) => entryKey.ToString()[_plainPrefix.Length..];
 }

@@ -5,7 +5,7 @@ namespace RaftStore.Client;
 /// <summary>Elections, built on a lock and a key under the lock's lease.</summary>
 internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
 {
-    public async Task<ILeadership> CampaignAsync(string name, StoreBytes value, LockOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<ILeadership> CampaignAsync(string name, ByteSequence value, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
         while (true)
         {
@@ -53,7 +53,7 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
 
         public CancellationToken Lost => held.Lost;
 
-        public Task ProclaimAsync(StoreBytes value, CancellationToken cancellationToken = default) =>
+        public Task ProclaimAsync(ByteSequence value, CancellationToken cancellationToken = default) =>
             client.PutAsync(Fence.Lock, value, new PutOptions { Lease = Lease, Fence = Fence }, cancellationToken);
 
         public Task ResignAsync() => DisposeAsync().AsTask();

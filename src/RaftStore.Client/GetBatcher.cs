@@ -5,7 +5,7 @@ namespace RaftStore.Client;
 /// are retried separately.</summary>
 /// <remarks>Thread-safe.</remarks>
 /// <param name="send">Sends one get, with a time limit.</param>
-internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Func<StoreBytes, TimeSpan, CancellationToken, Task<StoreEntry?>> send)
+internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Func<ByteSequence, TimeSpan, CancellationToken, Task<StoreEntry?>> send)
 {
     /// <summary>The maximum number of requests in flight before further gets are queued.</summary>
     private const int MaxInFlight = 2;
@@ -30,7 +30,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
     private TimeSpan _sentAt;
     private TimeSpan _pausedUntil;
 
-    public async Task<StoreEntry?> GetAsync(StoreBytes key, CancellationToken caller)
+    public async Task<StoreEntry?> GetAsync(ByteSequence key, CancellationToken caller)
     {
         TimeSpan startedAt = context.Now;
         if (Enter(key, startedAt, out bool hasSlot) is { } waiter)
@@ -59,7 +59,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
     private TimeSpan Left(TimeSpan startedAt) => context.Options.Timeout - (context.Now - startedAt);
 
     /// <returns>The queued get; null if the get must be sent separately.</returns>
-    private Waiter? Enter(StoreBytes key, TimeSpan now, out bool hasSlot)
+    private Waiter? Enter(ByteSequence key, TimeSpan now, out bool hasSlot)
     {
         lock (_gate)
         {
@@ -139,9 +139,9 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
     }
 
     /// <summary>A queued get. If the get's batch succeeds, <see cref="Entry"/> is set and the task completes with true.</summary>
-    private sealed class Waiter(StoreBytes key, TimeSpan startedAt) : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
+    private sealed class Waiter(ByteSequence key, TimeSpan startedAt) : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
-        public StoreBytes Key => key;
+        public ByteSequence Key => key;
 
         public TimeSpan StartedAt => startedAt;
 

@@ -9,7 +9,7 @@ public interface IElectionClient
     /// <param name="value">The value to publish once elected, such as this process's address.</param>
     /// <param name="options">The TTL and the label; null for the defaults.</param>
     /// <param name="cancellationToken">Cancels the wait, not the leadership.</param>
-    Task<ILeadership> CampaignAsync(string name, StoreBytes value, LockOptions? options = null, CancellationToken cancellationToken = default);
+    Task<ILeadership> CampaignAsync(string name, ByteSequence value, LockOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Reads the leader's value.</summary>
     /// <returns>Null if there is no leader.</returns>
@@ -24,7 +24,7 @@ public interface ILeadership : ILockHandle
 {
     /// <summary>Publishes a new value.</summary>
     /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.FenceFailed"/>: this process is no longer the leader.</exception>
-    Task ProclaimAsync(StoreBytes value, CancellationToken cancellationToken = default);
+    Task ProclaimAsync(ByteSequence value, CancellationToken cancellationToken = default);
 
     /// <summary>Gives up the leadership, so that the next candidate is elected. Disposing does the same.</summary>
     Task ResignAsync();

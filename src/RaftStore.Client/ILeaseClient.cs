@@ -52,5 +52,5 @@ public sealed record LeaseStatus(long Id, TimeSpan Ttl)
     public TimeSpan? Remaining { get; init; }
 
     /// <summary>The lease's keys, in byte order; null unless they were requested.</summary>
-    public IReadOnlyList<StoreBytes>? Keys { get; init; }
+    public IReadOnlyList<ByteSequence>? Keys { get; init; }
 }

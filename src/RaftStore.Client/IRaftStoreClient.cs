@@ -25,15 +25,15 @@ public interface IRaftStoreClient : IAsyncDisposable, IDisposable
 
     /// <summary>Reads one key.</summary>
     /// <returns>Null if the key does not exist.</returns>
-    Task<StoreEntry?> GetAsync(StoreBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default);
+    Task<StoreEntry?> GetAsync(ByteSequence key, ReadOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Writes one key. When this returns, a majority has the write on disk. Without a lease or TTL, the key becomes permanent.</summary>
     /// <returns>What was written. If the condition did not hold, <see cref="PutResult.Applied"/> is false; this does not throw.</returns>
-    Task<PutResult> PutAsync(StoreBytes key, StoreBytes value, PutOptions? options = null, CancellationToken cancellationToken = default);
+    Task<PutResult> PutAsync(ByteSequence key, ByteSequence value, PutOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Deletes one key. Deleting a missing key succeeds, with 0 deleted.</summary>
     /// <returns>What was deleted. If the condition did not hold, <see cref="DeleteResult.Applied"/> is false; this does not throw.</returns>
-    Task<DeleteResult> DeleteAsync(StoreBytes key, DeleteOptions? options = null, CancellationToken cancellationToken = default);
+    Task<DeleteResult> DeleteAsync(ByteSequence key, DeleteOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Deletes every key of a range in one revision.</summary>
     /// <exception cref="ArgumentException">The range covers all keys (<see cref="KeyRange.All"/>), or the options specify a write condition.</exception>

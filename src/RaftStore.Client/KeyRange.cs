@@ -5,7 +5,7 @@ public readonly record struct KeyRange
 {
     private readonly RangeKind _kind;
 
-    private KeyRange(RangeKind kind, StoreBytes start, StoreBytes end) => (_kind, Start, End) = (kind, start, end);
+    private KeyRange(RangeKind kind, ByteSequence start, ByteSequence end) => (_kind, Start, End) = (kind, start, end);
 
     private enum RangeKind
     {
@@ -18,10 +18,10 @@ public readonly record struct KeyRange
     public static KeyRange All => default;
 
     /// <summary>The lowest key of the range; empty for no limit.</summary>
-    public StoreBytes Start { get; }
+    public ByteSequence Start { get; }
 
     /// <summary>The first key after the range; empty for no limit.</summary>
-    public StoreBytes End { get; }
+    public ByteSequence End { get; }
 
     /// <summary>Whether the range holds every key.</summary>
     public bool IsEverything => Start.IsEmpty && End.IsEmpty;
@@ -29,7 +29,7 @@ public readonly record struct KeyRange
     internal bool IsOneKey => _kind == RangeKind.Key;
 
     /// <summary>The keys that begin with <paramref name="prefix"/>; an empty prefix is every key.</summary>
-    public static KeyRange Prefix(StoreBytes prefix)
+    public static KeyRange Prefix(ByteSequence prefix)
     {
         // To get the end of the range, increment the last byte of the prefix. Trailing 0xFF bytes cannot be incremented, so they are removed first.
         ReadOnlySpan<byte> stem = prefix.Span.TrimEnd(byte.MaxValue);
@@ -37,15 +37,15 @@ public readonly record struct KeyRange
     }
 
     /// <summary>The keys from <paramref name="start"/> up to but excluding <paramref name="end"/>. An empty bound means no limit.</summary>
-    public static KeyRange Between(StoreBytes start, StoreBytes end) => new(RangeKind.Bounds, start, end);
+    public static KeyRange Between(ByteSequence start, ByteSequence end) => new(RangeKind.Bounds, start, end);
 
     /// <summary>One key.</summary>
     /// <exception cref="ArgumentException">The key is empty.</exception>
-    public static KeyRange Only(StoreBytes key) =>
+    public static KeyRange Only(ByteSequence key) =>
         key.IsEmpty ? throw new ArgumentException("A key has at least one byte.", nameof(key)) : new(RangeKind.Key, key, Successor(key));
 
     /// <summary>The part of the range that follows the given key, in the direction of the listing.</summary>
-    internal KeyRange After(StoreBytes key, bool reverse) => reverse ? Between(Start, key) : Between(Successor(key), End);
+    internal KeyRange After(ByteSequence key, bool reverse) => reverse ? Between(Start, key) : Between(Successor(key), End);
 
     /// <summary>Returns this range, or throws if it covers all keys.</summary>
     internal KeyRange ForDeletion(string parameter) =>
@@ -74,5 +74,5 @@ public readonly record struct KeyRange
         }
     }
 
-    private static byte[] Successor(StoreBytes key) => [.. key.Span, 0];
+    private static byte[] Successor(ByteSequence key) => [.. key.Span, 0];
 }

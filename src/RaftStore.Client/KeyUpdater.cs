@@ -13,10 +13,10 @@ internal sealed class KeyUpdater
 
     private static readonly ConditionalWeakTable<IRaftStoreClient, KeyUpdater> OfClient = [];
 
-    private readonly Dictionary<StoreBytes, KeySemaphore> _turns = [];
+    private readonly Dictionary<ByteSequence, KeySemaphore> _turns = [];
 
     public static async Task<StoreEntry> UpdateAsync(
-        IRaftStoreClient client, StoreBytes key, Func<StoreEntry?, StoreBytes> update, Fence? fence, CancellationToken caller)
+        IRaftStoreClient client, ByteSequence key, Func<StoreEntry?, ByteSequence> update, Fence? fence, CancellationToken caller)
     {
         KeyUpdater updater = OfClient.GetValue(client, static _ => new());
         KeySemaphore turns = updater.Join(key);
@@ -52,10 +52,10 @@ internal sealed class KeyUpdater
 
     /// <returns>Null after a conflict.</returns>
     private static async Task<StoreEntry?> TryUpdateAsync(
-        IRaftStoreClient client, StoreBytes key, Func<StoreEntry?, StoreBytes> update, Fence? fence, CancellationToken caller)
+        IRaftStoreClient client, ByteSequence key, Func<StoreEntry?, ByteSequence> update, Fence? fence, CancellationToken caller)
     {
         StoreEntry? old = await client.GetAsync(key, caller).ConfigureAwait(false);
-        StoreBytes value = update(old);
+        ByteSequence value = update(old);
         PutOptions options = new() { Condition = WriteCondition.IfRevision(old?.ModRevision ?? 0), Lease = old?.Lease, Fence = fence };
         PutResult put = await client.PutAsync(key, value, options, caller).ConfigureAwait(false);
         return !put.Applied ? null : new StoreEntry(key, value)
@@ -67,7 +67,7 @@ internal sealed class KeyUpdater
         };
     }
 
-    private KeySemaphore Join(StoreBytes key)
+    private KeySemaphore Join(ByteSequence key)
     {
         lock (_turns)
         {
@@ -82,7 +82,7 @@ internal sealed class KeyUpdater
         }
     }
 
-    private void Leave(StoreBytes key, KeySemaphore turns, bool hasTurn)
+    private void Leave(ByteSequence key, KeySemaphore turns, bool hasTurn)
     {
         if (hasTurn)
         {

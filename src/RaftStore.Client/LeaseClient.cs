@@ -71,7 +71,7 @@ internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper) : IL
     private static LeaseStatus ToStatus(ApiResponse response, LeaseInfo lease) => new(lease.Id, Duration(response, lease.Ttl))
     {
         Remaining = lease.Remaining is { } remaining ? Duration(response, remaining) : null,
-        Keys = lease.Keys?.Select(key => new StoreBytes(key)).ToArray(),
+        Keys = lease.Keys?.Select(key => new ByteSequence(key)).ToArray(),
     };
 
     private static TimeSpan Duration(ApiResponse response, string text) => ApiDuration.TryParse(text, out long milliseconds)

@@ -95,7 +95,7 @@ public sealed class MaintenanceClient
     /// <returns>The new quota and the prefix's current usage. A prefix may already hold more than its new quota allows.</returns>
     /// <exception cref="RaftStoreException">Status 400: neither limit was given, or the prefix is too long. Status 409: the cluster has too many quotas. Status
     /// 503: a rolling upgrade has not been finalized yet.</exception>
-    public Task<PrefixQuotaInfo> SetQuotaAsync(StoreBytes prefix, long? maxBytes, long? maxKeys = null, CancellationToken cancellationToken = default) =>
+    public Task<PrefixQuotaInfo> SetQuotaAsync(ByteSequence prefix, long? maxBytes, long? maxKeys = null, CancellationToken cancellationToken = default) =>
         SendAsync(
             WriteQuota(HttpMethod.Put, prefix).WithJson(new(maxBytes, maxKeys), ApiJson.Default.SetQuotaRequest), ApiJson.Default.PrefixQuotaInfo,
             cancellationToken);
@@ -103,10 +103,10 @@ public sealed class MaintenanceClient
     /// <summary>Deletes the quota of exactly this prefix. Its keys stay.</summary>
     /// <returns>The deleted quota.</returns>
     /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.NotFound"/>: the prefix has no quota.</exception>
-    public Task<PrefixQuotaInfo> DeleteQuotaAsync(StoreBytes prefix, CancellationToken cancellationToken = default) =>
+    public Task<PrefixQuotaInfo> DeleteQuotaAsync(ByteSequence prefix, CancellationToken cancellationToken = default) =>
         SendAsync(WriteQuota(HttpMethod.Delete, prefix), ApiJson.Default.PrefixQuotaInfo, cancellationToken);
 
-    private static ApiRequest WriteQuota(HttpMethod method, StoreBytes prefix) =>
+    private static ApiRequest WriteQuota(HttpMethod method, ByteSequence prefix) =>
         ApiRequest.Write(method, RequestTarget.OfQuota(prefix.Span).ToString()) with { UsesSession = true };
 
     private static ApiRequest Read(string path, ReadConsistency consistency) =>

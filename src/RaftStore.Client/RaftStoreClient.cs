@@ -77,12 +77,12 @@ public sealed class RaftStoreClient : IRaftStoreClient
     public void Dispose() => _closing.Value.GetAwaiter().GetResult();
 
     /// <inheritdoc/>
-    public Task<StoreEntry?> GetAsync(StoreBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
+    public Task<StoreEntry?> GetAsync(ByteSequence key, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
         options is null && !RaftStoreTelemetry.IsTraced
             ? _gets.GetAsync(key, cancellationToken) : SendGetAsync(key, options, TimeSpan.MaxValue, cancellationToken);
 
     /// <summary>Reads one key, like <see cref="GetAsync"/>, and also returns the store's revision and the staleness of the response.</summary>
-    public async Task<GetResult> ReadAsync(StoreBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<GetResult> ReadAsync(ByteSequence key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
         ApiResponse response = await _runner.RunAsync(GetRequest(key, options), cancellationToken).ConfigureAwait(false);
         StoreEntry? entry = ToEntry(key, response);
@@ -94,7 +94,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
     }
 
     /// <inheritdoc/>
-    public async Task<PutResult> PutAsync(StoreBytes key, StoreBytes value, PutOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<PutResult> PutAsync(ByteSequence key, ByteSequence value, PutOptions? options = null, CancellationToken cancellationToken = default)
     {
         string target = options is null ? KeyEncoding.Target(key.Span) : RequestTarget.Of(key.Span).Add(options).ToString();
         ApiRequest request = Write("put", HttpMethod.Put, target, value, options?.Condition ?? default, options?.IdempotencyKey, options?.Fence);
@@ -109,7 +109,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
     }
 
     /// <inheritdoc/>
-    public async Task<DeleteResult> DeleteAsync(StoreBytes key, DeleteOptions? options = null, CancellationToken cancellationToken = default) =>
+    public async Task<DeleteResult> DeleteAsync(ByteSequence key, DeleteOptions? options = null, CancellationToken cancellationToken = default) =>
         await SendDeleteAsync(KeyEncoding.Target(key.Span), options, cancellationToken).ConfigureAwait(false);
 
     /// <inheritdoc/>
@@ -128,7 +128,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
 
     /// <summary>Runs a transaction given in the JSON format of the HTTP API.</summary>
     /// <returns>Whether all conditions held, and the response's JSON.</returns>
-    public async Task<(bool Succeeded, StoreBytes Response)> CommitJsonAsync(StoreBytes json, CancellationToken cancellationToken = default)
+    public async Task<(bool Succeeded, ByteSequence Response)> CommitJsonAsync(ByteSequence json, CancellationToken cancellationToken = default)
     {
         ApiResponse response = await _runner.RunAsync(Transact(json, idempotencyKey: null, fence: null), cancellationToken).ConfigureAwait(false);
         return (response.Read(ApiJson.Default.TransactionSummary).Succeeded, response.Body);
@@ -203,7 +203,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         return (await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false)).EnsureSuccess().Revision;
     }
 
-    private static ApiRequest GetRequest(StoreBytes key, ReadOptions? options)
+    private static ApiRequest GetRequest(ByteSequence key, ReadOptions? options)
     {
         if (options is null)
         {
@@ -216,7 +216,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
             : ApiRequest.Read(RequestTarget.Of(key.Span).Add(options).ToString(), "get", options.Consistency);
     }
 
-    private static StoreEntry? ToEntry(StoreBytes key, ApiResponse response) => response.Status switch
+    private static StoreEntry? ToEntry(ByteSequence key, ApiResponse response) => response.Status switch
     {
         200 => new StoreEntry(key, response.Body)
         {
@@ -233,7 +233,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         request.Condition is not null && response.Code == RaftStoreErrorCode.ConditionFailed;
 
     private ApiRequest Write(
-        string operation, HttpMethod method, string target, StoreBytes body, WriteCondition condition, string? idempotencyKey, Fence? fence) => new()
+        string operation, HttpMethod method, string target, ByteSequence body, WriteCondition condition, string? idempotencyKey, Fence? fence) => new()
         {
             Operation = operation,
             Method = method,
@@ -247,10 +247,10 @@ public sealed class RaftStoreClient : IRaftStoreClient
             Fence = fence ?? _context.Options.Fence,
         };
 
-    private ApiRequest Transact(StoreBytes json, string? idempotencyKey, Fence? fence) =>
+    private ApiRequest Transact(ByteSequence json, string? idempotencyKey, Fence? fence) =>
         Write("txn", HttpMethod.Post, "/v1/txn", json, WriteCondition.None, idempotencyKey, fence) with { ContentType = ApiRequest.Json };
 
-    private async Task<StoreEntry?> SendGetAsync(StoreBytes key, ReadOptions? options, TimeSpan timeout, CancellationToken cancellationToken) =>
+    private async Task<StoreEntry?> SendGetAsync(ByteSequence key, ReadOptions? options, TimeSpan timeout, CancellationToken cancellationToken) =>
         ToEntry(key, await _runner.RunAsync(GetRequest(key, options), timeout, cancellationToken).ConfigureAwait(false));
 
     private async Task<DeleteResult> SendDeleteAsync(string target, DeleteOptions? options, CancellationToken cancellationToken)

@@ -7,46 +7,46 @@ namespace RaftStore.Client;
 public static class RaftStoreClientExtensions
 {
     /// <summary>Reads one key; null if it does not exist.</summary>
-    public static Task<StoreEntry?> GetAsync(this IRaftStoreClient client, StoreBytes key, CancellationToken cancellationToken) =>
+    public static Task<StoreEntry?> GetAsync(this IRaftStoreClient client, ByteSequence key, CancellationToken cancellationToken) =>
         client.GetAsync(key, options: null, cancellationToken);
 
     /// <summary>Reads one key's value as UTF-8 text; null if the key does not exist.</summary>
-    public static async Task<string?> GetStringAsync(this IRaftStoreClient client, StoreBytes key, CancellationToken cancellationToken = default) =>
+    public static async Task<string?> GetStringAsync(this IRaftStoreClient client, ByteSequence key, CancellationToken cancellationToken = default) =>
         (await client.GetAsync(key, options: null, cancellationToken).ConfigureAwait(false))?.Value.ToString();
 
     /// <summary>Reads one key with a JSON value; null if it does not exist.</summary>
     /// <exception cref="JsonException">The value is not JSON of that type.</exception>
     public static Task<Entry<T>?> GetAsync<T>(
-        this IRaftStoreClient client, StoreBytes key, JsonTypeInfo<T> type, CancellationToken cancellationToken = default) =>
+        this IRaftStoreClient client, ByteSequence key, JsonTypeInfo<T> type, CancellationToken cancellationToken = default) =>
         client.GetAsync(key, type, options: null, cancellationToken);
 
     /// <summary>Reads one key with a JSON value; null if it does not exist.</summary>
     /// <exception cref="JsonException">The value is not JSON of that type.</exception>
     public static async Task<Entry<T>?> GetAsync<T>(
-        this IRaftStoreClient client, StoreBytes key, JsonTypeInfo<T> type, ReadOptions? options, CancellationToken cancellationToken = default) =>
+        this IRaftStoreClient client, ByteSequence key, JsonTypeInfo<T> type, ReadOptions? options, CancellationToken cancellationToken = default) =>
         (await client.GetAsync(key, options, cancellationToken).ConfigureAwait(false))?.As(type);
 
     /// <summary>Writes one key without a lease or TTL.</summary>
-    public static Task<PutResult> PutAsync(this IRaftStoreClient client, StoreBytes key, StoreBytes value, CancellationToken cancellationToken) =>
+    public static Task<PutResult> PutAsync(this IRaftStoreClient client, ByteSequence key, ByteSequence value, CancellationToken cancellationToken) =>
         client.PutAsync(key, value, options: null, cancellationToken);
 
     /// <summary>Writes one key that is deleted after <paramref name="ttl"/>, at least a second.</summary>
     public static Task<PutResult> PutAsync(
-        this IRaftStoreClient client, StoreBytes key, StoreBytes value, TimeSpan ttl, CancellationToken cancellationToken = default) =>
+        this IRaftStoreClient client, ByteSequence key, ByteSequence value, TimeSpan ttl, CancellationToken cancellationToken = default) =>
         client.PutAsync(key, value, new PutOptions { Ttl = ttl }, cancellationToken);
 
     /// <summary>Writes one key with a JSON value. The key becomes permanent.</summary>
     public static Task<PutResult> PutAsync<T>(
-        this IRaftStoreClient client, StoreBytes key, T value, JsonTypeInfo<T> type, CancellationToken cancellationToken = default) =>
+        this IRaftStoreClient client, ByteSequence key, T value, JsonTypeInfo<T> type, CancellationToken cancellationToken = default) =>
         client.PutAsync(key, value, type, options: null, cancellationToken);
 
     /// <summary>Writes one key with a JSON value.</summary>
     public static Task<PutResult> PutAsync<T>(
-        this IRaftStoreClient client, StoreBytes key, T value, JsonTypeInfo<T> type, PutOptions? options, CancellationToken cancellationToken = default) =>
+        this IRaftStoreClient client, ByteSequence key, T value, JsonTypeInfo<T> type, PutOptions? options, CancellationToken cancellationToken = default) =>
         client.PutAsync(key, JsonSerializer.SerializeToUtf8Bytes(value, type), options, cancellationToken);
 
     /// <summary>Deletes one key. Deleting a missing key succeeds, with 0 deleted.</summary>
-    public static Task<DeleteResult> DeleteAsync(this IRaftStoreClient client, StoreBytes key, CancellationToken cancellationToken) =>
+    public static Task<DeleteResult> DeleteAsync(this IRaftStoreClient client, ByteSequence key, CancellationToken cancellationToken) =>
         client.DeleteAsync(key, options: null, cancellationToken);
 
     /// <summary>Deletes every key of a range in one revision.</summary>
@@ -63,25 +63,25 @@ public static class RaftStoreClientExtensions
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The entry that was written.</returns>
     public static Task<Entry<T>> UpdateAsync<T>(
-        this IRaftStoreClient client, StoreBytes key, JsonTypeInfo<T> type, Func<T?, T> update, CancellationToken cancellationToken = default) =>
+        this IRaftStoreClient client, ByteSequence key, JsonTypeInfo<T> type, Func<T?, T> update, CancellationToken cancellationToken = default) =>
         client.UpdateAsync(key, type, update, fence: null, cancellationToken);
 
     /// <summary>Changes a JSON value atomically, like the other overload, and only while the lock of <paramref name="fence"/> is held.</summary>
     public static async Task<Entry<T>> UpdateAsync<T>(
-        this IRaftStoreClient client, StoreBytes key, JsonTypeInfo<T> type, Func<T?, T> update, Fence? fence, CancellationToken cancellationToken = default)
+        this IRaftStoreClient client, ByteSequence key, JsonTypeInfo<T> type, Func<T?, T> update, Fence? fence, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(update);
         T value = default!;
         StoreEntry written = await KeyUpdater.UpdateAsync(client, key, Update, fence, cancellationToken).ConfigureAwait(false);
         return written.With(value);
 
-        StoreBytes Update(StoreEntry? old) => JsonSerializer.SerializeToUtf8Bytes(value = update(old is null ? default : old.As(type).Value), type);
+        ByteSequence Update(StoreEntry? old) => JsonSerializer.SerializeToUtf8Bytes(value = update(old is null ? default : old.As(type).Value), type);
     }
 
     /// <summary>Changes a text or binary value atomically, like the JSON overload. The <paramref name="update"/> function receives null if the key does not
     /// exist.</summary>
     public static Task<StoreEntry> UpdateAsync(
-        this IRaftStoreClient client, StoreBytes key, Func<StoreEntry?, StoreBytes> update, CancellationToken cancellationToken = default)
+        this IRaftStoreClient client, ByteSequence key, Func<StoreEntry?, ByteSequence> update, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(update);
         return KeyUpdater.UpdateAsync(client, key, update, fence: null, cancellationToken);
@@ -91,7 +91,7 @@ public static class RaftStoreClientExtensions
     public static TxnBuilder Txn(this IRaftStoreClient client) => new(client);
 
     /// <summary>Reads all keys with a prefix into memory, as of one revision.</summary>
-    public static Task<ListResult> ListAsync(this IRaftStoreClient client, StoreBytes prefix, CancellationToken cancellationToken = default) =>
+    public static Task<ListResult> ListAsync(this IRaftStoreClient client, ByteSequence prefix, CancellationToken cancellationToken = default) =>
         client.ListAsync(KeyRange.Prefix(prefix), options: null, cancellationToken);
 
     /// <summary>Reads a range into memory, as of one revision.</summary>
@@ -121,19 +121,19 @@ public static class RaftStoreClientExtensions
         client.WatchAsync(range, options: null, cancellationToken);
 
     /// <summary>Watches one key; see <see cref="IRaftStoreClient.WatchAsync"/>. For a prefix, pass <see cref="KeyRange.Prefix"/>.</summary>
-    public static IAsyncEnumerable<WatchUpdate> WatchAsync(this IRaftStoreClient client, StoreBytes key, CancellationToken cancellationToken = default) =>
+    public static IAsyncEnumerable<WatchUpdate> WatchAsync(this IRaftStoreClient client, ByteSequence key, CancellationToken cancellationToken = default) =>
         client.WatchAsync(KeyRange.Only(key), options: null, cancellationToken);
 
     /// <summary>Watches one key; see <see cref="IRaftStoreClient.WatchAsync"/>. For a prefix, pass <see cref="KeyRange.Prefix"/>.</summary>
     public static IAsyncEnumerable<WatchUpdate> WatchAsync(
-        this IRaftStoreClient client, StoreBytes key, WatchOptions? options, CancellationToken cancellationToken = default) =>
+        this IRaftStoreClient client, ByteSequence key, WatchOptions? options, CancellationToken cancellationToken = default) =>
         client.WatchAsync(KeyRange.Only(key), options, cancellationToken);
 
     /// <summary>Returns the keys with a prefix as they are now, and again after each revision that changes them. A view never shows half a transaction.
     /// Once the first view has been returned, the enumeration survives cluster outages. If the missed changes have been compacted, the next view shows the
     /// current state.</summary>
     /// <exception cref="RaftStoreException">The initial read of the keys failed, or the client has lost permission to read them.</exception>
-    public static IAsyncEnumerable<StoreView> FollowAsync(this IRaftStoreClient client, StoreBytes prefix, CancellationToken cancellationToken = default) =>
+    public static IAsyncEnumerable<StoreView> FollowAsync(this IRaftStoreClient client, ByteSequence prefix, CancellationToken cancellationToken = default) =>
         client.FollowAsync(KeyRange.Prefix(prefix), cancellationToken);
 
     /// <summary>Returns the keys of a range as they are now, and again after each revision that changes them.</summary>
@@ -167,7 +167,7 @@ public static class RaftStoreClientExtensions
         leases.GrantAsync(ttl, id: null, cancellationToken);
 
     /// <summary>Waits until this process is the leader; see <see cref="IElectionClient.CampaignAsync"/>.</summary>
-    public static Task<ILeadership> CampaignAsync(this IElectionClient elections, string name, StoreBytes value, CancellationToken cancellationToken) =>
+    public static Task<ILeadership> CampaignAsync(this IElectionClient elections, string name, ByteSequence value, CancellationToken cancellationToken) =>
         elections.CampaignAsync(name, value, options: null, cancellationToken);
 
     /// <summary>Whether the write that threw this exception may have changed the store. If an exception does not implement <see cref="IRaftStoreFailure"/> (for

@@ -51,9 +51,8 @@ public sealed class RaftStoreClientOptions
     /// never switches to another cluster.</summary>
     public string? ClusterId { get; set; }
 
-    /// <summary>True if some endpoints may not be nodes of the cluster. If false, the client looks up unreachable endpoints in the member list, to check that
-    /// it has reached the right cluster. The check fails, and so do requests, while at least half of the endpoints are unreachable and not in the member
-    /// list.</summary>
+    /// <summary>Allows endpoints that are not members of the cluster. By default, requests fail if at least half of the endpoints are both unreachable and
+    /// missing from the member list, because the client may then have reached the wrong cluster.</summary>
     public bool EndpointsAreGuesses { get; set; }
 
     /// <summary>Whether writes are numbered in a server session, so that the client can repeat them and each takes effect once; true by default. If false,

@@ -6,7 +6,7 @@ namespace RaftStore.Client;
 /// <summary>One version of one key.</summary>
 /// <param name="Key">The key. <c>ToString()</c> gives its text.</param>
 /// <param name="Value">The value; empty if only keys were requested. <c>ToString()</c> gives its text.</param>
-public sealed record StoreEntry(StoreBytes Key, StoreBytes Value)
+public sealed record StoreEntry(ByteSequence Key, ByteSequence Value)
 {
     /// <summary>The revision that created the key.</summary>
     public long CreateRevision { get; init; }
@@ -35,7 +35,7 @@ public sealed record StoreEntry(StoreBytes Key, StoreBytes Value)
 /// <summary>One version of one key, with its value read from JSON.</summary>
 /// <param name="Key">The key. <c>ToString()</c> gives its text.</param>
 /// <param name="Value">The value.</param>
-public sealed record Entry<T>(StoreBytes Key, T Value)
+public sealed record Entry<T>(ByteSequence Key, T Value)
 {
     /// <inheritdoc cref="StoreEntry.CreateRevision"/>
     public long CreateRevision { get; init; }

@@ -9,15 +9,15 @@ namespace RaftStore.Client;
 /// <summary>The keys of a range at one revision, in byte order. Keys include their prefix. Immutable and thread-safe. Consecutive views share their unchanged
 /// entries, so a change costs O(log n).</summary>
 [SuppressMessage("Naming", "CA1710:Identifiers should have correct suffix", Justification = "It is a view of the store first, and a dictionary second.")]
-public sealed class StoreView : IReadOnlyDictionary<StoreBytes, StoreEntry>
+public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
 {
     /// <summary>The pause before a failed listing or watch is repeated. The pause is short, because the client has already retried the failed call until its
     /// timeout.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
-    private readonly ImmutableSortedDictionary<StoreBytes, StoreEntry> _entries;
+    private readonly ImmutableSortedDictionary<ByteSequence, StoreEntry> _entries;
 
-    private StoreView(long revision, ImmutableSortedDictionary<StoreBytes, StoreEntry> entries, IReadOnlyList<KeyChange> changes) =>
+    private StoreView(long revision, ImmutableSortedDictionary<ByteSequence, StoreEntry> entries, IReadOnlyList<KeyChange> changes) =>
         (Revision, _entries, Changes) = (revision, entries, changes);
 
     /// <summary>The revision that the view shows.</summary>
@@ -30,28 +30,28 @@ public sealed class StoreView : IReadOnlyDictionary<StoreBytes, StoreEntry>
     public int Count => _entries.Count;
 
     /// <inheritdoc/>
-    public IEnumerable<StoreBytes> Keys => _entries.Keys;
+    public IEnumerable<ByteSequence> Keys => _entries.Keys;
 
     /// <inheritdoc/>
     public IEnumerable<StoreEntry> Values => _entries.Values;
 
     /// <inheritdoc/>
-    public StoreEntry this[StoreBytes key] => _entries[key];
+    public StoreEntry this[ByteSequence key] => _entries[key];
 
     /// <summary>A key's value as UTF-8 text; null if the key does not exist.</summary>
-    public string? GetString(StoreBytes key) => TryGetValue(key, out StoreEntry? entry) ? entry.Value.ToString() : null;
+    public string? GetString(ByteSequence key) => TryGetValue(key, out StoreEntry? entry) ? entry.Value.ToString() : null;
 
     /// <summary>A key with its value read from JSON; null if the key does not exist.</summary>
-    public Entry<T>? Get<T>(StoreBytes key, JsonTypeInfo<T> type) => TryGetValue(key, out StoreEntry? entry) ? entry.As(type) : null;
+    public Entry<T>? Get<T>(ByteSequence key, JsonTypeInfo<T> type) => TryGetValue(key, out StoreEntry? entry) ? entry.As(type) : null;
 
     /// <inheritdoc/>
-    public bool ContainsKey(StoreBytes key) => _entries.ContainsKey(key);
+    public bool ContainsKey(ByteSequence key) => _entries.ContainsKey(key);
 
     /// <inheritdoc/>
-    public bool TryGetValue(StoreBytes key, [MaybeNullWhen(false)] out StoreEntry value) => _entries.TryGetValue(key, out value);
+    public bool TryGetValue(ByteSequence key, [MaybeNullWhen(false)] out StoreEntry value) => _entries.TryGetValue(key, out value);
 
     /// <inheritdoc/>
-    public IEnumerator<KeyValuePair<StoreBytes, StoreEntry>> GetEnumerator() => _entries.GetEnumerator();
+    public IEnumerator<KeyValuePair<ByteSequence, StoreEntry>> GetEnumerator() => _entries.GetEnumerator();
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
@@ -103,7 +103,7 @@ public sealed class StoreView : IReadOnlyDictionary<StoreBytes, StoreEntry>
 
     private static StoreView Of(ListResult listing, StoreView? before)
     {
-        ImmutableSortedDictionary<StoreBytes, StoreEntry> entries = listing.Entries.ToImmutableSortedDictionary(entry => entry.Key, entry => entry);
+        ImmutableSortedDictionary<ByteSequence, StoreEntry> entries = listing.Entries.ToImmutableSortedDictionary(entry => entry.Key, entry => entry);
         IEnumerable<KeyChange> puts = listing.Entries
             .Select(entry => new KeyChange { Kind = KeyChangeKind.Put, Entry = entry, Previous = before?.GetValueOrDefault(entry.Key) })
             .Where(change => change.Entry != change.Previous);
@@ -114,11 +114,11 @@ public sealed class StoreView : IReadOnlyDictionary<StoreBytes, StoreEntry>
 
     private StoreView After(WatchUpdate update)
     {
-        ImmutableSortedDictionary<StoreBytes, StoreEntry> entries = _entries;
+        ImmutableSortedDictionary<ByteSequence, StoreEntry> entries = _entries;
         List<KeyChange> changes = new(update.Changes.Count);
         foreach (KeyChange change in update.Changes)
         {
-            StoreBytes key = change.Entry.Key;
+            ByteSequence key = change.Entry.Key;
             changes.Add(new KeyChange { Kind = change.Kind, Entry = change.Entry, Previous = entries.TryGetValue(key, out StoreEntry? old) ? old : null });
             entries = change.Kind == KeyChangeKind.Put ? entries.SetItem(key, change.Entry) : entries.Remove(key);
         }

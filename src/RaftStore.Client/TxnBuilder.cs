@@ -56,30 +56,31 @@ public sealed class TxnBuilder
     }
 
     /// <summary>Requires that the key does not exist.</summary>
-    public TxnBuilder IfAbsent(StoreBytes key) => IfAbsent(KeyRange.Only(key));
+    public TxnBuilder IfAbsent(ByteSequence key) => IfAbsent(KeyRange.Only(key));
 
     /// <summary>Requires that the range has no keys.</summary>
     public TxnBuilder IfAbsent(KeyRange range) => If(range, "exists", TxnOperator.Equal, false, ApiJson.Default.Boolean);
 
     /// <summary>Requires that the key exists.</summary>
-    public TxnBuilder IfExists(StoreBytes key) => If(KeyRange.Only(key), "exists", TxnOperator.Equal, true, ApiJson.Default.Boolean);
+    public TxnBuilder IfExists(ByteSequence key) => If(KeyRange.Only(key), "exists", TxnOperator.Equal, true, ApiJson.Default.Boolean);
 
     /// <summary>Requires that the key's mod revision is <paramref name="modRevision"/>; pass 0 to require that the key does not exist.</summary>
-    public TxnBuilder IfRevision(StoreBytes key, long modRevision) => If(KeyRange.Only(key), TxnField.ModRevision, TxnOperator.Equal, modRevision);
+    public TxnBuilder IfRevision(ByteSequence key, long modRevision) => If(KeyRange.Only(key), TxnCompareTarget.ModRevision, TxnOperator.Equal, modRevision);
 
     /// <summary>Compares the key's value, in byte order. If the key does not exist, a value comparison is always false.</summary>
-    public TxnBuilder IfValue(StoreBytes key, StoreBytes value, TxnOperator how = TxnOperator.Equal) =>
+    public TxnBuilder IfValue(ByteSequence key, ByteSequence value, TxnOperator how = TxnOperator.Equal) =>
         If(KeyRange.Only(key), "value", how, value.Memory, ApiJson.Default.ReadOnlyMemoryByte);
 
     /// <summary>Requires that the key has this lease; 0 means that it has none.</summary>
-    public TxnBuilder IfLease(StoreBytes key, long lease) =>
+    public TxnBuilder IfLease(ByteSequence key, long lease) =>
         If(KeyRange.Only(key), "lease", TxnOperator.Equal, lease.ToString(CultureInfo.InvariantCulture), ApiJson.Default.String);
 
     /// <summary>Compares a numeric field of the key, such as its version. If the key does not exist, the comparison uses 0 as the field's value.</summary>
-    public TxnBuilder If(StoreBytes key, TxnField field, TxnOperator how, long number) => If(KeyRange.Only(key), field, how, number);
+    public TxnBuilder If(ByteSequence key, TxnCompareTarget field, TxnOperator how, long number) => If(KeyRange.Only(key), field, how, number);
 
     /// <summary>Compares a numeric field of every key in a range. If the range has no keys, the comparison uses 0 as the field's value.</summary>
-    public TxnBuilder If(KeyRange range, TxnField field, TxnOperator how, long number) => If(range, Fields[(int)field], how, number, ApiJson.Default.Int64);
+    public TxnBuilder If(KeyRange range, TxnCompareTarget field, TxnOperator how, long number) =>
+        If(range, Fields[(int)field], how, number, ApiJson.Default.Int64);
 
     /// <summary>Begins the branch that runs if a condition does not hold.</summary>
     /// <exception cref="InvalidOperationException">The transaction already has an <c>Else</c> branch.</exception>
@@ -95,17 +96,17 @@ public sealed class TxnBuilder
     /// <param name="ttl">How long the key lives, at least a second. A put cannot have both a TTL and a lease.</param>
     /// <param name="lease">The id of the key's lease; null or 0 for none.</param>
     /// <param name="withPrevious">Whether to return the replaced entry.</param>
-    public TxnBuilder Put(StoreBytes key, StoreBytes value, TimeSpan? ttl = null, long? lease = null, bool withPrevious = false) => Add(
+    public TxnBuilder Put(ByteSequence key, ByteSequence value, TimeSpan? ttl = null, long? lease = null, bool withPrevious = false) => Add(
         new(Put: new(key.Memory, value.Memory, withPrevious, ttl is { } time ? ApiDuration.Format(time) : null,
             lease is { } id and not 0 ? id.ToString(CultureInfo.InvariantCulture) : null)),
         writes: true);
 
     /// <summary>Writes a key with a JSON value; see the other overload.</summary>
-    public TxnBuilder Put<T>(StoreBytes key, T value, JsonTypeInfo<T> type, TimeSpan? ttl = null, long? lease = null) =>
+    public TxnBuilder Put<T>(ByteSequence key, T value, JsonTypeInfo<T> type, TimeSpan? ttl = null, long? lease = null) =>
         Put(key, JsonSerializer.SerializeToUtf8Bytes(value, type), ttl, lease);
 
     /// <summary>Deletes a key, and optionally returns the deleted entry.</summary>
-    public TxnBuilder Delete(StoreBytes key, bool withPrevious = false) => Delete(KeyRange.Only(key), withPrevious);
+    public TxnBuilder Delete(ByteSequence key, bool withPrevious = false) => Delete(KeyRange.Only(key), withPrevious);
 
     /// <summary>Deletes every key of a range, and optionally returns the deleted entries.</summary>
     /// <exception cref="ArgumentException">The range is <see cref="KeyRange.All"/>.</exception>
@@ -113,7 +114,7 @@ public sealed class TxnBuilder
         Add(new(Delete: range.ForDeletion(nameof(range)).ApplyTo(new DeleteOperation(withPrevious))), writes: true);
 
     /// <summary>Reads a key. The read sees the writes of earlier operations.</summary>
-    public TxnBuilder Get(StoreBytes key) => Get(KeyRange.Only(key));
+    public TxnBuilder Get(ByteSequence key) => Get(KeyRange.Only(key));
 
     /// <summary>Reads a range, or its first <paramref name="limit"/> keys. The read sees the writes of earlier operations.</summary>
     public TxnBuilder Get(KeyRange range, int? limit = null) => Add(new(Get: range.ApplyTo(new GetOperation(limit))), writes: false);
@@ -156,7 +157,7 @@ public sealed class TxnBuilder
 }
 
 /// <summary>A numeric field of a key, for use in a condition.</summary>
-public enum TxnField
+public enum TxnCompareTarget
 {
     /// <summary>How many times the key was written since it was created.</summary>
     Version,

@@ -68,7 +68,7 @@ public static class RaftStoreConfigurationExtensions
     public static IServiceCollection AddRaftStoreConfiguration(this IServiceCollection services)
     {
         ArgumentNullException.ThrowIfNull(services);
-        HostIntegration.AddTo(services);
+        ConfigurationHostSetup.AddTo(services);
         return services;
     }
 
@@ -93,7 +93,7 @@ public static class RaftStoreConfigurationExtensions
 
         if (builder is ConfigurationManager)
         {
-            HostIntegration.ListenForHosts();
+            ConfigurationHostSetup.ListenForHosts();
         }
 
         return builder.Add(new RaftStoreConfigurationSource(prefix, options, others => readClientOptions(others, options.ConfigureClient)));

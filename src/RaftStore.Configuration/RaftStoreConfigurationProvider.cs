@@ -173,7 +173,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     /// <summary>Maps keys to paths, ignoring case and treating '/' as ':'. If two keys map to the same path, the last one written wins.</summary>
     private Dictionary<string, string?> ToValues(StoreView view)
     {
-        HashSet<StoreBytes> changed = [.. view.Changes.Select(change => change.Entry.Key)];
+        HashSet<ByteSequence> changed = [.. view.Changes.Select(change => change.Entry.Key)];
         Dictionary<string, StoreEntry> winners = new(view.Count, StringComparer.OrdinalIgnoreCase);
         foreach (StoreEntry entry in view.Values.OrderByDescending(entry => entry.ModRevision))
         {

@@ -19,7 +19,7 @@ internal sealed class RaftStoreGrainStorage(
 
     public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
     {
-        StoreBytes key = _states.Of(grainId).Key(stateName);
+        ByteSequence key = _states.Of(grainId).Key(stateName);
         if (await client.GetAsync(key, cancellationToken).ForOrleans(key) is not { } stored)
         {
             Reset(grainState);
@@ -34,7 +34,7 @@ internal sealed class RaftStoreGrainStorage(
 
     public async Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
     {
-        StoreBytes key = _states.Of(grainId).Key(stateName);
+        ByteSequence key = _states.Of(grainId).Key(stateName);
         PutOptions options = new() { Condition = WriteCondition.IfRevision(ETags.ToRevision(grainState.ETag)) };
         BinaryData value = RunSerializer(key, () => serializer.Serialize(grainState.State));
         PutResult put = await client.PutAsync(key, value.ToMemory(), options, cancellationToken).ForOrleans(key);
@@ -48,7 +48,7 @@ internal sealed class RaftStoreGrainStorage(
 
     public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
     {
-        StoreBytes key = _states.Of(grainId).Key(stateName);
+        ByteSequence key = _states.Of(grainId).Key(stateName);
         DeleteOptions options = new() { Condition = WriteCondition.IfRevision(ETags.ToRevision(grainState.ETag)) };
         DeleteResult deletion = await client.DeleteAsync(key, options, cancellationToken).ForOrleans(key);
         if (!deletion.Applied)
@@ -70,7 +70,7 @@ internal sealed class RaftStoreGrainStorage(
 
     /// <summary>Runs the serializer. If the serializer throws, only the exception's text is kept, because Orleans cannot send the default serializer's
     /// exceptions to callers.</summary>
-    private static T RunSerializer<T>(StoreBytes key, Func<T> conversion)
+    private static T RunSerializer<T>(ByteSequence key, Func<T> conversion)
     {
         try
         {
@@ -82,7 +82,7 @@ internal sealed class RaftStoreGrainStorage(
         }
     }
 
-    private static InconsistentStateException Conflict(StoreBytes key, long? storedRevision, string? etag) => new(
+    private static InconsistentStateException Conflict(ByteSequence key, long? storedRevision, string? etag) => new(
         $"The grain state at '{key}' has changed since this activation read it. Nothing was written.",
         storedEtag: storedRevision is long revision and > 0 ? ETags.Of(revision) : null, currentEtag: etag);
 

@@ -15,7 +15,7 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable
     private readonly Keyspace _table;
     private readonly Keyspace _silos;
     private readonly Keyspace _heartbeats;
-    private readonly StoreBytes _version;
+    private readonly ByteSequence _version;
 
     public RaftStoreMembershipTable(IRaftStoreClient client, Keyspace keys, ClusterOptions cluster)
     {
@@ -42,13 +42,13 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable
 
     public Task<bool> UpdateRowAsync(MembershipEntry entry, string etag, TableVersion tableVersion, CancellationToken cancellationToken = default)
     {
-        StoreBytes row = RowKey(entry.SiloAddress);
+        ByteSequence row = RowKey(entry.SiloAddress);
         return WriteRowAsync(_client.Txn().IfExists(row).IfRevision(row, ETags.ToRevision(etag)), entry, tableVersion, cancellationToken);
     }
 
     public async Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken = default)
     {
-        StoreBytes key = HeartbeatKey(entry.SiloAddress);
+        ByteSequence key = HeartbeatKey(entry.SiloAddress);
         await _client.PutAsync(key, entry.IAmAliveTime, RowJson.Default.DateTime, cancellationToken).ForOrleans(key);
     }
 
@@ -56,23 +56,23 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable
     /// all count as updates. Keeps the table's version.</summary>
     public async Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken = default)
     {
-        Dictionary<StoreBytes, StoreEntry> table = await ListAsync(cancellationToken).ConfigureAwait(false);
-        IEnumerable<StoreBytes> defunct = Parse(table).Members.Select(member => member.Item1)
+        Dictionary<ByteSequence, StoreEntry> table = await ListAsync(cancellationToken).ConfigureAwait(false);
+        IEnumerable<ByteSequence> defunct = Parse(table).Members.Select(member => member.Item1)
             .Where(silo => silo.Status == SiloStatus.Dead && LastUpdate(silo) < beforeDate.UtcDateTime).Select(silo => RowKey(silo.SiloAddress));
 
         // Also delete the heartbeat keys of silos that are no longer in the membership table. A silo that resumes after a long pause can write a heartbeat
         // after its membership row was deleted.
-        IEnumerable<StoreBytes> orphaned = table.Keys.Where(_heartbeats.Contains).Select(key => _heartbeats.Translate(key, _silos))
+        IEnumerable<ByteSequence> orphaned = table.Keys.Where(_heartbeats.Contains).Select(key => _heartbeats.Translate(key, _silos))
             .Where(row => !table.ContainsKey(row));
 
-        foreach (StoreBytes row in defunct.Concat(orphaned))
+        foreach (ByteSequence row in defunct.Concat(orphaned))
         {
-            StoreBytes heartbeat = _silos.Translate(row, _heartbeats);
+            ByteSequence heartbeat = _silos.Translate(row, _heartbeats);
             await _client.Txn().IfRevision(row, RevisionOf(row)).IfRevision(heartbeat, RevisionOf(heartbeat)).Delete(row).Delete(heartbeat)
                 .CommitAsync(cancellationToken).ForOrleans(row);
         }
 
-        long RevisionOf(StoreBytes key) => table.GetValueOrDefault(key)?.ModRevision ?? 0;
+        long RevisionOf(ByteSequence key) => table.GetValueOrDefault(key)?.ModRevision ?? 0;
     }
 
     public async Task DeleteMembershipTableEntriesAsync(string clusterId, CancellationToken cancellationToken = default) =>
@@ -98,23 +98,23 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable
     private static DateTime LastUpdate(MembershipEntry silo) =>
         (silo.SuspectTimes ?? []).Select(vote => vote.Item2).Append(silo.StartTime).Append(silo.IAmAliveTime).Max();
 
-    private StoreBytes RowKey(SiloAddress silo) => _silos.Key(silo.ToParsableString());
+    private ByteSequence RowKey(SiloAddress silo) => _silos.Key(silo.ToParsableString());
 
-    private StoreBytes HeartbeatKey(SiloAddress silo) => _heartbeats.Key(silo.ToParsableString());
+    private ByteSequence HeartbeatKey(SiloAddress silo) => _heartbeats.Key(silo.ToParsableString());
 
-    private async Task<Dictionary<StoreBytes, StoreEntry>> ListAsync(CancellationToken cancellationToken) =>
+    private async Task<Dictionary<ByteSequence, StoreEntry>> ListAsync(CancellationToken cancellationToken) =>
         (await _client.ListAsync(_table.All, cancellationToken).ForOrleans(_table.Prefix)).Entries.ToDictionary(entry => entry.Key);
 
     private async Task<bool> WriteRowAsync(TxnBuilder conditions, MembershipEntry entry, TableVersion next, CancellationToken cancellationToken)
     {
-        StoreBytes row = RowKey(entry.SiloAddress);
+        ByteSequence row = RowKey(entry.SiloAddress);
         TxnResult result = await conditions.IfRevision(_version, ETags.ToRevision(next.VersionEtag))
             .Put(_version, next.Version, RowJson.Default.Int32).Put(row, SiloRow.Of(entry), RowJson.Default.SiloRow)
             .CommitAsync(cancellationToken).ForOrleans(row);
         return result.Succeeded;
     }
 
-    private MembershipTableData Parse(Dictionary<StoreBytes, StoreEntry> table)
+    private MembershipTableData Parse(Dictionary<ByteSequence, StoreEntry> table)
     {
         List<Tuple<MembershipEntry, string>> members = [];
         foreach (StoreEntry row in table.Values.Where(entry => _silos.Contains(entry.Key)))

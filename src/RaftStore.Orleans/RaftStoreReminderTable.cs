@@ -13,7 +13,7 @@ internal sealed class RaftStoreReminderTable(IRaftStoreClient client, Keyspace k
 
     public async Task<ReminderEntry?> ReadRow(GrainId grainId, string reminderName, CancellationToken cancellationToken)
     {
-        StoreBytes key = KeysOf(grainId).Key(reminderName);
+        ByteSequence key = KeysOf(grainId).Key(reminderName);
         return await client.GetAsync(key, cancellationToken).ForOrleans(key) is { } row ? Parse(row) : null;
     }
 
@@ -22,7 +22,7 @@ internal sealed class RaftStoreReminderTable(IRaftStoreClient client, Keyspace k
     /// <summary>Reads the reminders whose grain hash is in (<paramref name="begin"/>, <paramref name="end"/>]. Equal bounds select all.</summary>
     public Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
-        (StoreBytes from, StoreBytes to) = (KeysOf(begin).All.End, KeysOf(end).All.End);
+        (ByteSequence from, ByteSequence to) = (KeysOf(begin).All.End, KeysOf(end).All.End);
         return ListAsync(
             begin < end ? [KeyRange.Between(from, to)] : [KeyRange.Between(from, _table.All.End), KeyRange.Between(_table.Prefix, to)], cancellationToken);
     }
@@ -30,13 +30,13 @@ internal sealed class RaftStoreReminderTable(IRaftStoreClient client, Keyspace k
     /// <summary>Writes the reminder without checking its ETag, as <c>RegisterOrUpdateReminder</c> requires.</summary>
     public async Task<string?> UpsertRow(ReminderEntry entry, CancellationToken cancellationToken)
     {
-        StoreBytes key = KeysOf(entry.GrainId).Key(entry.ReminderName);
+        ByteSequence key = KeysOf(entry.GrainId).Key(entry.ReminderName);
         return ETags.Of((await client.PutAsync(key, ReminderRow.Of(entry), RowJson.Default.ReminderRow, cancellationToken).ForOrleans(key)).Revision);
     }
 
     public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag, CancellationToken cancellationToken)
     {
-        StoreBytes key = KeysOf(grainId).Key(reminderName);
+        ByteSequence key = KeysOf(grainId).Key(reminderName);
         DeleteOptions options = new() { Condition = WriteCondition.IfRevision(ETags.ToRevision(eTag)) };
         return (await client.DeleteAsync(key, options, cancellationToken).ForOrleans(key)).Deleted > 0;
     }

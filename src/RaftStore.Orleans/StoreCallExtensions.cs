@@ -10,7 +10,7 @@ internal static class StoreCallExtensions
     /// <summary>Awaits a call, and translates its exception. Orleans cannot serialize the client's exceptions, not even as inner exceptions: the caller of
     /// the grain would see only a serialization error.</summary>
     /// <param name="key">The key or prefix, for the error message.</param>
-    public static ConfiguredTaskAwaitable<T> ForOrleans<T>(this Task<T> call, StoreBytes key) => TranslateAsync(call, key).ConfigureAwait(false);
+    public static ConfiguredTaskAwaitable<T> ForOrleans<T>(this Task<T> call, ByteSequence key) => TranslateAsync(call, key).ConfigureAwait(false);
 
     /// <summary>Fails startup if the store denies this client access. Transient errors do not fail startup, because Orleans retries its calls and the store may
     /// recover in the meantime.</summary>
@@ -30,7 +30,7 @@ internal static class StoreCallExtensions
         }
     }
 
-    private static async Task<T> TranslateAsync<T>(Task<T> call, StoreBytes key)
+    private static async Task<T> TranslateAsync<T>(Task<T> call, ByteSequence key)
     {
         try
         {

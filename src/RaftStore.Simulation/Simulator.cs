@@ -7,7 +7,7 @@ namespace RaftStore.Simulation;
 /// <summary>The result of a run.</summary>
 /// <param name="Seed">The seed of the run.</param>
 /// <param name="TraceHash">A hash of the trace. Identical runs have the same hash, in any process.</param>
-/// <param name="Profile">The faults that the seed drew.</param>
+/// <param name="Profile">The faults of this run, chosen at random from the seed.</param>
 /// <param name="Counts">How the clients' requests ended.</param>
 /// <param name="CoverageHits">How often each coverage point was reached.</param>
 /// <param name="VirtualMs">The length of the run in virtual milliseconds.</param>

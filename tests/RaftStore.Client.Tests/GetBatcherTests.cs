@@ -34,7 +34,7 @@ public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDispos
     [Fact]
     public async Task Gets_Queued_ShareOneRequestThatSeesEarlierWrites()
     {
-        StoreBytes[] keys = ["app/late", "app/missing", "app/empty", (byte[])[.. "app/"u8, 0, 255], "app/late"];
+        ByteSequence[] keys = ["app/late", "app/missing", "app/empty", (byte[])[.. "app/"u8, 0, 255], "app/late"];
         await _writer.Txn().Put(keys[2], "").Put(keys[3], keys[3], TimeSpan.FromHours(1)).CommitAsync();
         await StallAsync();
         await _writer.PutAsync(keys[0], "written while the earlier gets were in flight");
@@ -51,7 +51,7 @@ public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDispos
         await _writer.PutAsync("app/many", "v");
         await StallAsync();
 
-        StoreEntry?[] entries = await Task.WhenAll(Queue([.. Enumerable.Repeat<StoreBytes>("app/many", 130)]));
+        StoreEntry?[] entries = await Task.WhenAll(Queue([.. Enumerable.Repeat<ByteSequence>("app/many", 130)]));
 
         Assert.All(entries, entry => Assert.Equal("v", entry!.Value));
         Assert.Equal(["/v1/kv/app/many", "/v1/kv/app/many", "/v1/txn"], _sent.Order());
@@ -131,7 +131,7 @@ public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDispos
         _ = Task.WhenAll(_reader.GetAsync("app/gate"), _reader.GetAsync("app/gate"));
     }
 
-    private Task<StoreEntry?>[] Queue(params StoreBytes[] keys)
+    private Task<StoreEntry?>[] Queue(params ByteSequence[] keys)
     {
         Task<StoreEntry?>[] gets = [.. keys.Select(key => _reader.GetAsync(key))];
         _gate.SetResult();

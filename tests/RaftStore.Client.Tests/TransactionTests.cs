@@ -13,7 +13,7 @@ public sealed class TransactionTests
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
         await client.Txn()
-            .If("k", TxnField.ModRevision, TxnOperator.Less, 5).IfValue("k", "v", TxnOperator.NotEqual).IfAbsent("k")
+            .If("k", TxnCompareTarget.ModRevision, TxnOperator.Less, 5).IfValue("k", "v", TxnOperator.NotEqual).IfAbsent("k")
             .Put("k", "v", withPrevious: true).Delete("k").Delete(KeyRange.Prefix("k")).Get(KeyRange.Between("a", "b"), limit: 7).Get(KeyRange.All)
             .Nested(nested => nested.Else().Get("k"))
             .CommitAsync();

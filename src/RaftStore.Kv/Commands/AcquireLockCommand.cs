@@ -81,7 +81,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
     bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => LockClaim.IsAllowed(Name, permissions)
         && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name, Owner) is not { } own || state.MayControlLease(own.Lease, permissions));
 
-    KvResult ICommand<AcquireLockCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<AcquireLockCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
         LockQueue queue = state.Locks.Find(Name) ?? LockQueue.Empty;
@@ -128,6 +128,6 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
         return Result(entry, added, TtlMs);
     }
 
-    private static KvResult Result(AppliedEntry entry, LockClaim claim, long ttlMs) =>
+    private static KvResult Result(ApplyContext entry, LockClaim claim, long ttlMs) =>
         new(KvStatus.Done, entry.State.Revision, claim.Token, 0, null) { Lease = new LeaseGrant(claim.Lease, ttlMs) };
 }

@@ -58,9 +58,9 @@ public readonly ref struct AuthorizedCommand : ICommand<AuthorizedCommand>
 
     bool ICommand<AuthorizedCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;
 
-    KvResult ICommand<AuthorizedCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<AuthorizedCommand>.Apply(ApplyContext entry)
     {
         entry.SetCaller(Account);
-        return CommandList.Find(Inner)!.Apply(Inner, entry);
+        return CommandRegistry.Find(Inner)!.Apply(Inner, entry);
     }
 }

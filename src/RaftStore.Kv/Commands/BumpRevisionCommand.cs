@@ -48,7 +48,7 @@ public readonly record struct BumpRevisionCommand(long Revision) : ICommand<Bump
 
     bool ICommand<BumpRevisionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings);
 
-    KvResult ICommand<BumpRevisionCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<BumpRevisionCommand>.Apply(ApplyContext entry)
     {
         entry.State.BumpRevision(Revision);
         return entry.Unchanged(KvStatus.Done);

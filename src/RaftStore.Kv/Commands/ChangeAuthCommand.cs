@@ -110,7 +110,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
     bool ICommand<ChangeAuthCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Auth);
 
-    KvResult ICommand<ChangeAuthCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<ChangeAuthCommand>.Apply(ApplyContext entry)
     {
         if (entry.State.Auth.Current.Revision != Revision)
         {

@@ -36,7 +36,7 @@ internal abstract class CommandKind
     /// <summary>Checks the caller's permissions and applies the command, which must have passed <see cref="Check"/>. This is the only place where an entry's
     /// permissions are checked.</summary>
     /// <returns>The result for the proposer.</returns>
-    internal abstract KvResult Apply(ReadOnlySpan<byte> bytes, AppliedEntry entry);
+    internal abstract KvResult Apply(ReadOnlySpan<byte> bytes, ApplyContext entry);
 }
 
 /// <inheritdoc/>
@@ -62,7 +62,7 @@ internal sealed class CommandKind<TCommand> : CommandKind
 
     internal override string? Check(ReadOnlySpan<byte> bytes) => TCommand.Check(bytes);
 
-    internal override KvResult Apply(ReadOnlySpan<byte> bytes, AppliedEntry entry)
+    internal override KvResult Apply(ReadOnlySpan<byte> bytes, ApplyContext entry)
     {
         string? error = TCommand.Read(bytes, out TCommand command);
         KvInvariant.Check(error is null, "an unchecked command reached the state machine");

@@ -65,7 +65,7 @@ public readonly ref struct CompactCommand : ICommand<CompactCommand>, IKvCommand
 
     bool ICommand<CompactCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings);
 
-    KvResult ICommand<CompactCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<CompactCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
         if (Revision > state.Revision)

@@ -87,7 +87,7 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
     bool ICommand<DeleteCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
         permissions.MayWrite(Key) && (!(WantsPrevious || Condition.Kind != KvConditionKind.None) || permissions.MayRead(Key));
 
-    KvResult ICommand<DeleteCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<DeleteCommand>.Apply(ApplyContext entry)
     {
         KeyLookupResult was = entry.State.Versions.Find(Key);
         if (!Condition.Holds(was.Live))

@@ -102,7 +102,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
     bool ICommand<DeleteRangeCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
         permissions.MayWrite(Range) && (!WantsPrevious || permissions.MayRead(Range));
 
-    KvResult ICommand<DeleteRangeCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<DeleteRangeCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
         KeyRange range = Range;

@@ -60,7 +60,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
 
     bool ICommand<ExpireLeasesCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;
 
-    KvResult ICommand<ExpireLeasesCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<ExpireLeasesCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
         state.Results.ForgetUpTo(state.ClusterTimeMs - IdempotentCommand.RememberedMs, MaxWork);
@@ -78,7 +78,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
     }
 
     /// <summary>Revokes expired leases, up to the work limit. If expired leases remain, the leader proposes another command.</summary>
-    private static IEnumerator Expire(AppliedEntry entry, long work)
+    private static IEnumerator Expire(ApplyContext entry, long work)
     {
         KvState state = entry.State;
         int done = 0;

@@ -67,13 +67,13 @@ public readonly ref struct FencedCommand : ICommand<FencedCommand>
     }
 
     bool ICommand<FencedCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
-        LockClaim.IsAllowed(Name, permissions) && (state is not null || CommandList.Find(Inner)!.IsAllowed(Inner, permissions, state));
+        LockClaim.IsAllowed(Name, permissions) && (state is not null || CommandRegistry.Find(Inner)!.IsAllowed(Inner, permissions, state));
 
-    KvResult ICommand<FencedCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<FencedCommand>.Apply(ApplyContext entry)
     {
         LockClaim? holder = entry.State.Locks.Find(Name)?.Holder;
         return holder?.Token == Token
-            ? CommandList.Find(Inner)!.Apply(Inner, entry)
+            ? CommandRegistry.Find(Inner)!.Apply(Inner, entry)
             : entry.Unchanged(KvStatus.FenceFailed) with { Previous = holder is null ? null : LockName.Describe(holder) };
     }
 

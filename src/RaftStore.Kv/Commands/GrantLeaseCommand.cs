@@ -56,7 +56,7 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
 
     bool ICommand<GrantLeaseCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.IsAuthenticated;
 
-    KvResult ICommand<GrantLeaseCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<GrantLeaseCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
         if (state.Leases.Find(Id) is not null)

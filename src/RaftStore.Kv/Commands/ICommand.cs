@@ -4,7 +4,7 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>A command that is decoded in place: its spans point into the entry's bytes. Each kind of command has one file with its encoding, validation and
-/// effect. <see cref="CommandList"/> lists all kinds.</summary>
+/// effect. <see cref="CommandRegistry"/> lists all kinds.</summary>
 internal interface ICommand<TSelf>
     where TSelf : struct, ICommand<TSelf>, allows ref struct
 {
@@ -43,7 +43,7 @@ internal interface ICommand<TSelf>
     bool IsAllowed(AccountPermissions permissions, KvState? state);
 
     /// <summary>Executes the command, or refuses it before anything has changed.</summary>
-    /// <remarks>A command that touches many keys hands that work to <see cref="AppliedEntry.ContinueWith"/>.</remarks>
+    /// <remarks>A command that touches many keys hands that work to <see cref="ApplyContext.ContinueWith"/>.</remarks>
     /// <returns>The result for the proposer.</returns>
-    KvResult Apply(AppliedEntry entry);
+    KvResult Apply(ApplyContext entry);
 }

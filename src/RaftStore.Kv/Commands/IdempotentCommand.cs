@@ -81,7 +81,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     bool ICommand<IdempotentCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
         => permissions.IsAuthenticated && (state is { Rules: < RulesVersion.V2 } || KvCommand.IsAllowed(Inner, permissions));
 
-    KvResult ICommand<IdempotentCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<IdempotentCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
 
@@ -137,9 +137,9 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         return key.Sequence > state.Leases.Find(key.Session)!.SettledUpTo;
     }
 
-    private static IEnumerator Execute(AppliedEntry entry, IdempotencyKey key, UInt128 digest, byte[] command)
+    private static IEnumerator Execute(ApplyContext entry, IdempotencyKey key, UInt128 digest, byte[] command)
     {
-        entry.Result = CommandList.Find(command)!.Apply(command, entry);
+        entry.Result = CommandRegistry.Find(command)!.Apply(command, entry);
 
         // Yield, so that the inner command finishes before its result is stored.
         yield return null;
@@ -155,7 +155,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         => status is KvStatus.QuotaReached or KvStatus.PrefixQuotaReached or KvStatus.TooManyLeases or KvStatus.Forbidden or KvStatus.Unauthenticated;
 
     /// <summary>Shortens a result before it is remembered, because long results would soon fill the idempotency table.</summary>
-    private static KvResult Shorten(AppliedEntry entry) => entry.Result switch
+    private static KvResult Shorten(ApplyContext entry) => entry.Result switch
     {
         var result when entry.State.Rules < RulesVersion.V2 => result.EncodedBytes <= MaxResultBytes ? result : entry.Unchanged(KvStatus.ResultForgotten),
 

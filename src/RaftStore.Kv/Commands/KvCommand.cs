@@ -12,13 +12,14 @@ public static class KvCommand
 
     /// <summary>Validates a command.</summary>
     /// <returns>The error, or null if <see cref="Store.KvStore.Apply"/> can execute the command.</returns>
-    public static string? Check(ReadOnlySpan<byte> command) => CommandList.Check(command);
+    public static string? Check(ReadOnlySpan<byte> command) => CommandRegistry.Check(command);
 
     /// <summary>Validates a command that another node forwarded. A malformed command must be rejected here, because committing it would stop every node.
     /// Commands that clients may not send are also rejected.</summary>
     /// <returns>The error, or null if the command may be proposed.</returns>
     public static string? CheckRequest(ReadOnlySpan<byte> command) =>
-        Check(command) ?? (CommandList.Find(command)!.IsRequest ? null : FormattableString.Invariant($"command kind {command[0]} cannot come from a client"));
+        Check(command)
+        ?? (CommandRegistry.Find(command)!.IsRequest ? null : FormattableString.Invariant($"command kind {command[0]} cannot come from a client"));
 
     /// <summary>The minimum rules version for proposing a command. A build that does not support the returned version cannot decode the command or its
     /// result.</summary>
@@ -31,7 +32,7 @@ public static class KvCommand
 
     /// <summary>Whether a caller may send a command that has passed <see cref="Check"/>. This method skips the checks that depend on the state.</summary>
     public static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions permissions) =>
-        CommandList.Find(command)!.IsAllowed(command, permissions, state: null);
+        CommandRegistry.Find(command)!.IsAllowed(command, permissions, state: null);
 
     /// <summary>Describes a command in one line, such as <c>Put jobs/7</c>: its kind and its first keys, percent-encoded. Values are never included.</summary>
     public static string Describe(ReadOnlySpan<byte> command)
@@ -47,15 +48,15 @@ public static class KvCommand
         List<KeyRange> ranges = [];
         IsAllowed(command, AccountPermissions.All.WithObserver((range, _) => ranges.Add(range)));
         string[] keys = [.. ranges.Select(range => Printable(range.Start.Span)).Distinct()];
-        return string.Join(' ', [CommandList.Find(command)!.Name, .. keys.Take(3), .. keys.Length > 3 ? ["..."] : Array.Empty<string>()]);
+        return string.Join(' ', [CommandRegistry.Find(command)!.Name, .. keys.Take(3), .. keys.Length > 3 ? ["..."] : Array.Empty<string>()]);
 
         static string Printable(ReadOnlySpan<byte> key) => string.Concat(key[..Math.Min(key.Length, 60)].ToArray()
             .Select(part => part is > 32 and < 127 and not (byte)'%' ? $"{(char)part}" : $"%{Convert.ToHexString([part])}"));
     }
 
     /// <summary>True if the command can make the store larger.</summary>
-    public static bool MayGrow(ReadOnlySpan<byte> command) => CommandList.Find(command)?.MayGrow(command) == true;
+    public static bool MayGrow(ReadOnlySpan<byte> command) => CommandRegistry.Find(command)?.MayGrow(command) == true;
 
     /// <summary>True if the command can take long to apply, because it may touch many keys.</summary>
-    public static bool MayBeExpensive(ReadOnlySpan<byte> command) => CommandList.Find(command)?.MayBeExpensive(command) == true;
+    public static bool MayBeExpensive(ReadOnlySpan<byte> command) => CommandRegistry.Find(command)?.MayBeExpensive(command) == true;
 }

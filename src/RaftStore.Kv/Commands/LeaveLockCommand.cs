@@ -50,7 +50,7 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Rel
     bool ICommand<LeaveLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
         permissions.IsAuthenticated && (state?.Locks.Find(Lease) is not { } claim || LockClaim.IsAllowed(claim.Name, permissions));
 
-    KvResult ICommand<LeaveLockCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<LeaveLockCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
         if (state.Locks.Find(Lease) is not { } claim || claim.Ticket == 0 || Math.Abs(claim.Ticket) != Ticket)

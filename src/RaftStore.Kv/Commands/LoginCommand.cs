@@ -54,7 +54,7 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
     /// <remarks>Always false. Only the cluster's own account may send this command, and permission checks are skipped for that account.</remarks>
     bool ICommand<LoginCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => false;
 
-    KvResult ICommand<LoginCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<LoginCommand>.Apply(ApplyContext entry)
     {
         // A full store still accepts logins, so that an operator can free space. Logins cannot use much space, because their number is limited.
         LoginTable logins = entry.State.Tables.Get<LoginTable>();

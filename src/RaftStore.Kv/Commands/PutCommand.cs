@@ -189,7 +189,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         return permissions.MayWrite(Key) && (!reveals || permissions.MayRead(Key)) && (state is null || Lease.IsAllowed(permissions, state));
     }
 
-    KvResult ICommand<PutCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<PutCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
         if (Key.Length > state.Limits.MaxKeyBytes || Value.Length > state.Limits.MaxValueBytes)

@@ -32,5 +32,5 @@ internal readonly ref struct ReadRangeCommand : ICommand<ReadRangeCommand>
 
     bool ICommand<ReadRangeCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.MayRead(Query.Range);
 
-    KvResult ICommand<ReadRangeCommand>.Apply(AppliedEntry entry) => entry.Read(Query);
+    KvResult ICommand<ReadRangeCommand>.Apply(ApplyContext entry) => entry.Read(Query);
 }

@@ -58,7 +58,7 @@ public readonly record struct ReleaseLockCommand(string Name, long Token) : ICom
         && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name)?.Holder is not { } holder || holder.Token != Token
             || state.MayControlLease(holder.Lease, permissions));
 
-    KvResult ICommand<ReleaseLockCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<ReleaseLockCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
         LockClaim? holder = state.Locks.Find(Name)?.Holder;

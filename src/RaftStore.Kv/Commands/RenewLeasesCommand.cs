@@ -57,7 +57,7 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
     bool ICommand<RenewLeasesCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
         => permissions.IsAuthenticated && (state is not { Rules: >= RulesVersion.V2 } || Ids.All(id => state.MayControlLease(id, permissions)));
 
-    KvResult ICommand<RenewLeasesCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<RenewLeasesCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
         return entry.Unchanged(KvStatus.Done) with { Parts = Array.ConvertAll(Ids, id => Renew(state, id)) };

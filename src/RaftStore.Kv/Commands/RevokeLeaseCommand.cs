@@ -48,7 +48,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         permissions.IsAuthenticated && (state is null || state.MayControlLease(Id, permissions)
             || (state.Rules < RulesVersion.V2 && state.Leases.Find(Id)!.IsOwnedBy(state.Account)));
 
-    KvResult ICommand<RevokeLeaseCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<RevokeLeaseCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
         if (state.Leases.Find(Id) is not { } lease)
@@ -62,7 +62,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
 
     /// <summary>Removes a lease, deletes its keys in byte order, and passes its lock to the next claim. Yields after each key.</summary>
     /// <param name="hasExpired">True if the lease expired, so that watch events report its keys as expired.</param>
-    internal static IEnumerator End(AppliedEntry entry, KvLease lease, bool hasExpired)
+    internal static IEnumerator End(ApplyContext entry, KvLease lease, bool hasExpired)
     {
         KvState state = entry.State;
         state.Leases.Remove(lease);

@@ -83,7 +83,7 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
 
     bool ICommand<SetQuotaCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings);
 
-    KvResult ICommand<SetQuotaCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<SetQuotaCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
         PrefixQuota? existing = state.Quotas.Find(Prefix.Span);
@@ -96,7 +96,7 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
         return entry.Result;
     }
 
-    private IEnumerator ExecuteAndReport(AppliedEntry entry, PrefixQuota? existing)
+    private IEnumerator ExecuteAndReport(ApplyContext entry, PrefixQuota? existing)
     {
         foreach (object? pause in Execute(entry.State))
         {

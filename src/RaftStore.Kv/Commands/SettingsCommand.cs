@@ -80,7 +80,7 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
     bool ICommand<SettingsCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings)
         || (Changes.Length == ChangeBytes && KvSetting.Find(ReadChange(Changes).Id)!.IsAutomatic);
 
-    KvResult ICommand<SettingsCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<SettingsCommand>.Apply(ApplyContext entry)
     {
         for (ReadOnlySpan<byte> rest = Changes; !rest.IsEmpty; rest = rest[ChangeBytes..])
         {

@@ -49,7 +49,7 @@ public readonly record struct UpgradeRulesCommand(RulesVersion Version) : IComma
 
     bool ICommand<UpgradeRulesCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;
 
-    KvResult ICommand<UpgradeRulesCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<UpgradeRulesCommand>.Apply(ApplyContext entry)
     {
         for (KvState state = entry.State; state.Rules < Version;)
         {

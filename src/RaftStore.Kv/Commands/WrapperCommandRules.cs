@@ -7,7 +7,7 @@ internal static class WrapperCommandRules
     /// nesting depth.</summary>
     /// <returns>The error, or null.</returns>
     internal static string? CheckInner(byte outerKind, ReadOnlySpan<byte> inner) =>
-        CommandList.Find(inner) is { } kind && kind.Layer >= CommandList.Find([outerKind])!.Layer
+        CommandRegistry.Find(inner) is { } kind && kind.Layer >= CommandRegistry.Find([outerKind])!.Layer
             ? FormattableString.Invariant($"command kind {outerKind} cannot contain kind {inner[0]}")
             : KvCommand.CheckRequest(inner);
 }

@@ -22,7 +22,7 @@ internal static class ReadOnlyTransaction
             return new KvResult(cost.Status, view.Revision, 0, 0, null);
         }
 
-        InlineItemBudget budget = cost.Inline;
+        ResultSizeBudget budget = cost.Inline;
         return Read(chosen);
 
         KvResult Read(TransactionBranch branch) => branch.Result(view.Revision, Array.ConvertAll(branch.Operations, operation =>

@@ -30,7 +30,7 @@ public sealed class KvStore : IDisposable
     private KvView _current;
     private long _memoryBytes;
 
-    private readonly AppliedEntry _entry;
+    private readonly ApplyContext _entry;
 
     /// <summary>An empty store at revision 1 and index 0.</summary>
     public KvStore()
@@ -41,7 +41,7 @@ public sealed class KvStore : IDisposable
     internal KvStore(KvState state)
     {
         _state = state;
-        _entry = new AppliedEntry(state);
+        _entry = new ApplyContext(state);
         _current = View();
         _memoryBytes = state.Versions.MemoryBytes;
     }
@@ -139,12 +139,12 @@ public sealed class KvStore : IDisposable
         KvInvariant.Check(!_entry.IsOpen, "an entry began before the previous one had ended");
         if (!command.IsEmpty && KvCommand.Check(command) is { } error)
         {
-            throw new UnknownCommandException(error) { IsRulesUpgrade = CommandList.Find(command) is CommandKind<UpgradeRulesCommand> };
+            throw new UnknownCommandException(error) { IsRulesUpgrade = CommandRegistry.Find(command) is CommandKind<UpgradeRulesCommand> };
         }
 
         using StoreLock.LockScope scope = _state.Versions.Lock.Write();
         _entry.Begin(index, clusterTimeMs);
-        if (CommandList.Find(command) is { } kind)
+        if (CommandRegistry.Find(command) is { } kind)
         {
             _entry.Result = kind.Apply(command, _entry);
         }

@@ -17,8 +17,8 @@ internal readonly record struct QuotaUsageDelta(long Bytes, long Keys)
 /// called.</remarks>
 internal sealed class QuotaTable : StateTable
 {
-    private readonly List<Meter> _meters = [];
-    private readonly List<Meter> _changed = [];
+    private readonly List<QuotaUsageMeter> _meters = [];
+    private readonly List<QuotaUsageMeter> _changed = [];
     private QuotasView _view = new([], 0);
     private long _storedBytes;
 
@@ -30,9 +30,9 @@ internal sealed class QuotaTable : StateTable
     /// <summary>The quota of exactly this prefix, or null.</summary>
     internal PrefixQuota? Find(ReadOnlySpan<byte> prefix) => Search(prefix) is >= 0 and int position ? _meters[position].Read() : null;
 
-    /// <summary>Finds the quota with the longest matching prefix, or null. To find the other quotas that apply to the key, follow the <see cref="Meter.Outer"/>
-    /// links.</summary>
-    internal Meter? Innermost(ReadOnlySpan<byte> key)
+    /// <summary>Finds the quota with the longest matching prefix, or null. To find the other quotas that apply to the key, follow the
+    /// <see cref="QuotaUsageMeter.Outer"/> links.</summary>
+    internal QuotaUsageMeter? Innermost(ReadOnlySpan<byte> key)
     {
         int position = Search(key);
         return position >= 0 ? _meters[position] : Enclosing(~position, key);
@@ -42,7 +42,7 @@ internal sealed class QuotaTable : StateTable
     /// <returns>The quota that refuses the change, or null.</returns>
     internal PrefixQuota? Check(ReadOnlySpan<byte> key, QuotaUsageDelta growth)
     {
-        for (Meter? meter = Innermost(key); meter is not null; meter = meter.Outer)
+        for (QuotaUsageMeter? meter = Innermost(key); meter is not null; meter = meter.Outer)
         {
             if (!meter.Allows(growth))
             {
@@ -54,7 +54,7 @@ internal sealed class QuotaTable : StateTable
     }
 
     /// <summary>Counts a refused write, and returns the quota to report to the client.</summary>
-    internal PrefixQuota Refuse(Meter meter)
+    internal PrefixQuota Refuse(QuotaUsageMeter meter)
     {
         meter.Refusals++;
         MarkChanged(meter);
@@ -64,7 +64,7 @@ internal sealed class QuotaTable : StateTable
     /// <summary>Adds the change of one key to the usage of all of its quotas.</summary>
     internal void Charge(ReadOnlySpan<byte> key, QuotaUsageDelta growth)
     {
-        for (Meter? meter = growth == default ? null : Innermost(key); meter is not null; meter = meter.Outer)
+        for (QuotaUsageMeter? meter = growth == default ? null : Innermost(key); meter is not null; meter = meter.Outer)
         {
             meter.Used += growth;
             MarkChanged(meter);
@@ -88,13 +88,13 @@ internal sealed class QuotaTable : StateTable
         if (quota.HasLimit)
         {
             (all, hash) = (all.Insert(position, quota), unchecked(hash + quota.Hash()));
-            _meters.Insert(position, new Meter(quota));
+            _meters.Insert(position, new QuotaUsageMeter(quota));
             _storedBytes += TableView.RecordHeaderBytes + quota.EncodedBytes;
         }
 
         for (; position < _meters.Count; position++)
         {
-            Meter meter = _meters[position];
+            QuotaUsageMeter meter = _meters[position];
             (meter.Position, meter.Outer) = (position, Enclosing(position, meter.Prefix.Span));
         }
 
@@ -106,7 +106,7 @@ internal sealed class QuotaTable : StateTable
         if (_changed.Count > 0)
         {
             (ImmutableList<PrefixQuota> all, UInt128 hash) = (_view.Items, _view.Hash);
-            foreach (Meter meter in _changed)
+            foreach (QuotaUsageMeter meter in _changed)
             {
                 PrefixQuota quota = meter.Read();
                 (all, hash) = (all.SetItem(meter.Position, quota), unchecked(hash - all[meter.Position].Hash() + quota.Hash()));
@@ -153,9 +153,9 @@ internal sealed class QuotaTable : StateTable
     /// <summary>Finds the innermost quota of a key, given the key's insertion point in the sorted list.</summary>
     /// <remarks>In sorted order, all strings with the same prefix are adjacent. A quota that covers the key must either sort immediately before the key, or
     /// enclose the quota that does.</remarks>
-    private Meter? Enclosing(int position, ReadOnlySpan<byte> key)
+    private QuotaUsageMeter? Enclosing(int position, ReadOnlySpan<byte> key)
     {
-        Meter? meter = position > 0 ? _meters[position - 1] : null;
+        QuotaUsageMeter? meter = position > 0 ? _meters[position - 1] : null;
         while (meter is not null && !key.StartsWith(meter.Prefix.Span))
         {
             meter = meter.Outer;
@@ -164,7 +164,7 @@ internal sealed class QuotaTable : StateTable
         return meter;
     }
 
-    private void MarkChanged(Meter meter)
+    private void MarkChanged(QuotaUsageMeter meter)
     {
         if (!meter.IsChanged)
         {
@@ -174,12 +174,12 @@ internal sealed class QuotaTable : StateTable
     }
 
     /// <summary>One quota with its current usage. Only <see cref="QuotaTable"/> may modify this object.</summary>
-    internal sealed class Meter(PrefixQuota quota)
+    internal sealed class QuotaUsageMeter(PrefixQuota quota)
     {
         internal ReadOnlyMemory<byte> Prefix { get; } = quota.Prefix;
 
         /// <summary>The quota with the longest prefix that encloses this quota's prefix, or null.</summary>
-        internal Meter? Outer { get; set; }
+        internal QuotaUsageMeter? Outer { get; set; }
 
         /// <summary>This quota's index in the sorted list.</summary>
         internal int Position { get; set; }

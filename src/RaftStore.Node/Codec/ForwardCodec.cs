@@ -63,9 +63,9 @@ internal static class ForwardCodec
         return writer.Finish();
     }
 
-    public static PeerFrame Encode(FrameEnvelope envelope, ForwardQuery query)
+    public static PeerFrame Encode(FrameEnvelope envelope, ForwardStatusRequest query)
     {
-        FrameWriter writer = new(FrameKind.ForwardQuery, envelope, sizeof(uint) + (query.Ids.Count * sizeof(ulong)));
+        FrameWriter writer = new(FrameKind.ForwardStatusRequest, envelope, sizeof(uint) + (query.Ids.Count * sizeof(ulong)));
         writer.UInt32((uint)query.Ids.Count);
         foreach (ulong id in query.Ids)
         {
@@ -181,10 +181,10 @@ internal static class ForwardCodec
     }
 
     /// <summary>Decodes the message after the envelope. Returns null if the message is malformed.</summary>
-    public static ForwardQuery? DecodeQuery(FrameEnvelope envelope, ref FrameReader reader)
+    public static ForwardStatusRequest? DecodeQuery(FrameEnvelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
-        if (count is 0 or > ForwardQuery.MaxIds || count * sizeof(ulong) != (uint)reader.Remaining)
+        if (count is 0 or > ForwardStatusRequest.MaxIds || count * sizeof(ulong) != (uint)reader.Remaining)
         {
             return null;
         }
@@ -195,7 +195,7 @@ internal static class ForwardCodec
             ids[i] = reader.UInt64();
         }
 
-        return new ForwardQuery(envelope.From, envelope.To, envelope.Term, ids);
+        return new ForwardStatusRequest(envelope.From, envelope.To, envelope.Term, ids);
     }
 
     private static ActivityContext SampledContext(ReadOnlySpan<byte> traceId, ReadOnlySpan<byte> spanId) =>

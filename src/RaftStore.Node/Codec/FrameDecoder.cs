@@ -95,7 +95,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
                 from, to, term, reader.Number(), new VoterHealthReport(reader.Bool(), reader.Number(-1), reader.Number(-1), reader.Number(), reader.Number())),
             FrameKind.ForwardRequest => ForwardCodec.DecodeRequest(envelope, ref reader),
             FrameKind.ForwardResponse or FrameKind.ForwardQueryResponse => ForwardCodec.DecodeResponse(envelope, ref reader),
-            FrameKind.ForwardQuery => ForwardCodec.DecodeQuery(envelope, ref reader),
+            FrameKind.ForwardStatusRequest => ForwardCodec.DecodeQuery(envelope, ref reader),
             FrameKind.StateHash => StateHashCodec.Decode(envelope, ref reader),
             FrameKind.RepairSnapshotRequest => new RepairSnapshotRequest(from, to, term, reader.Number()),
             FrameKind.ClusterStatusRequest => DecodeStatusRequest(envelope, ref reader),

@@ -20,7 +20,7 @@ internal enum FrameKind : byte
     RoundTripResponse = 21,
     ForwardRequest = 32,
     ForwardResponse = 33,
-    ForwardQuery = 34,
+    ForwardStatusRequest = 34,
     ForwardQueryResponse = 35,
     ClusterStatusRequest = 48,
     ClusterStatusResponse = 49,
@@ -36,7 +36,7 @@ internal static class FrameKinds
     /// <summary>The channel for a kind; null if this version does not know the kind.</summary>
     public static PeerChannel? ChannelOf(FrameKind kind) => kind switch
     {
-        FrameKind.AppendEntries or FrameKind.ForwardRequest or FrameKind.ForwardResponse or FrameKind.ForwardQuery => PeerChannel.Bulk,
+        FrameKind.AppendEntries or FrameKind.ForwardRequest or FrameKind.ForwardResponse or FrameKind.ForwardStatusRequest => PeerChannel.Bulk,
         FrameKind.InstallSnapshot => PeerChannel.Snapshot,
         >= FrameKind.PreVoteRequest and <= FrameKind.TimeoutNow => PeerChannel.Control,
         FrameKind.RoundTripProbe or FrameKind.RoundTripResponse => PeerChannel.Control,

@@ -9,7 +9,7 @@ internal static class MessageEncoder
     public static PeerFrame Encode(ClusterId cluster, Message message, out PeerChannel channel)
     {
         FrameEnvelope envelope = new(cluster, message.From, message.To, message.Term);
-        channel = message is AppendEntries or ForwardQuery ? PeerChannel.Bulk : PeerChannel.Control;
+        channel = message is AppendEntries or ForwardStatusRequest ? PeerChannel.Bulk : PeerChannel.Control;
         return message switch
         {
             AppendEntries append => Encode(envelope, append),
@@ -30,7 +30,7 @@ internal static class MessageEncoder
             ClusterStatusResponse response => EncodeRecord(FrameKind.ClusterStatusResponse, envelope, ToRecord(response)),
             AdminRequest request => EncodeRecord(FrameKind.AdminRequest, envelope, AdminCodec.ToRecord(request)),
             AdminResponse response => EncodeRecord(FrameKind.AdminResponse, envelope, AdminCodec.ToRecord(response)),
-            ForwardQuery query => ForwardCodec.Encode(envelope, query),
+            ForwardStatusRequest query => ForwardCodec.Encode(envelope, query),
             StateHashReport report => StateHashCodec.Encode(envelope, report),
             RepairSnapshotRequest request => Encode(envelope, request),
             _ => throw new NotSupportedException($"Unknown message {message.GetType().Name}."),

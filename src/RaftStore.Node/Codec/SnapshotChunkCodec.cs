@@ -12,7 +12,7 @@ internal static class SnapshotChunkCodec
 
     /// <summary>Encodes one chunk.</summary>
     /// <param name="fill">Writes the chunk's data into the frame; called once, on this thread.</param>
-    public static PeerFrame Encode(FrameEnvelope envelope, ReadOnlySpan<byte> metadata, long offsetBytes, int dataBytes, SpanFiller fill)
+    public static PeerFrame Encode(FrameEnvelope envelope, ReadOnlySpan<byte> metadata, long offsetBytes, int dataBytes, WritePayloadCallback fill)
     {
         FrameWriter writer = new(FrameKind.InstallSnapshot, envelope, FixedBytes + metadata.Length + dataBytes);
         writer.Int64(offsetBytes);
@@ -39,5 +39,5 @@ internal static class SnapshotChunkCodec
     }
 
     /// <summary>A callback that writes data directly into a frame's buffer.</summary>
-    public delegate void SpanFiller(Span<byte> target);
+    public delegate void WritePayloadCallback(Span<byte> target);
 }

@@ -49,7 +49,7 @@ internal readonly record struct ForwardedResult(ulong Id, ForwardOutcome Outcome
 
 /// <summary>Asks the leader of <paramref name="Term"/> for overdue responses to commands forwarded in that term. The query uses the same connection as the
 /// commands, so that it cannot overtake the commands.</summary>
-internal sealed record ForwardQuery(NodeId From, NodeId To, long Term, IReadOnlyList<ulong> Ids) : Message(From, To, Term)
+internal sealed record ForwardStatusRequest(NodeId From, NodeId To, long Term, IReadOnlyList<ulong> Ids) : Message(From, To, Term)
 {
     /// <summary>The maximum number of ids in one query. The responses (up to 2 KiB each) must not delay heartbeats on the control channel.</summary>
     public const int MaxIds = 128;

@@ -31,7 +31,7 @@ public sealed class NodeRuntime : IDisposable
     private readonly NodeClock _clock;
     private readonly ManualResetEventSlim _workersStopped = new();
     private readonly ThreadRoles _roles = new(static () => NodeClock.SystemMs);
-    private readonly InlinePolicy _policy = new();
+    private readonly InlineExecutionPolicy _policy = new();
     private readonly ActiveClientCounter _clients;
     private readonly IProcessTuning? _tuning;
     private readonly Thread _firstThread;

@@ -3,8 +3,8 @@ using System.Globalization;
 
 namespace RaftStore.Node.Threads;
 
-/// <summary>Samples the number of idle cores. The sampler reports to <see cref="IProcessTuning"/> four times a second, and to <see cref="InlinePolicy"/> once a
-/// second.</summary>
+/// <summary>Samples the number of idle cores. The sampler reports to <see cref="IProcessTuning"/> four times a second, and to
+/// <see cref="InlineExecutionPolicy"/> once a second.</summary>
 internal sealed class IdleCoreSampler : IDisposable
 {
     private const int IntervalMs = 250;
@@ -14,7 +14,7 @@ internal sealed class IdleCoreSampler : IDisposable
     /// <summary>Ticks per second in <c>/proc/stat</c>.</summary>
     private const double TicksPerSecond = 100;
 
-    private readonly InlinePolicy _policy;
+    private readonly InlineExecutionPolicy _policy;
     private readonly Func<int> _requests;
     private readonly IProcessTuning? _tuning;
     private readonly PeriodicThread _thread;
@@ -27,7 +27,7 @@ internal sealed class IdleCoreSampler : IDisposable
 
     /// <param name="policy">Receives the number of idle cores once a second.</param>
     /// <param name="requests">Returns the number of pending requests; called on the sampling thread.</param>
-    public IdleCoreSampler(InlinePolicy policy, Func<int> requests, IProcessTuning? tuning)
+    public IdleCoreSampler(InlineExecutionPolicy policy, Func<int> requests, IProcessTuning? tuning)
     {
         _policy = policy;
         _requests = requests;

@@ -54,7 +54,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
     }
 
     /// <summary>Resends the responses that another member has not received.</summary>
-    public void Handle(ForwardQuery query)
+    public void Handle(ForwardStatusRequest query)
     {
         if (!context.Core.Knows(query.From))
         {

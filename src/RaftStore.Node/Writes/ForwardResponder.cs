@@ -47,7 +47,7 @@ internal sealed class ForwardResponder(LoopContext context)
     /// <summary>Resends the cached responses that a member has requested. The responses use the control channel, because the bulk channel may be broken or
     /// full. A response with an unknown outcome is sent on the bulk channel, so that it cannot overtake the original response if that is merely
     /// delayed.</summary>
-    public void Resend(ForwardQuery query)
+    public void Resend(ForwardStatusRequest query)
     {
         ForwardResponseCache recent = PeerOf(query.From).Recent;
         List<ForwardedResult> responses = [.. query.Ids.Select(recent.Find).OfType<ForwardedResult>()];

@@ -10,7 +10,8 @@ namespace RaftStore.Node.Writes;
 /// <summary>Forwards writes to the leader, many per frame, and tracks them until the leader's response or this node's log tells their outcome. A write is sent
 /// again only if it was certainly not applied. Event loop only.</summary>
 /// <remarks>The caller gets its result once this node has applied the write too, so that a stale read on this node sees the write.</remarks>
-internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless, WaiterList<WriteWaiter> waiting, WriteTracer tracer, WriteFinisher finish)
+internal sealed class Forwarder(
+    LoopContext context, LeaderlessTimer leaderless, WaiterList<WriteWaiter> waiting, WriteTracer tracer, CompleteWriteCallback finish)
 {
     /// <summary>How many heartbeat intervals to wait for responses from a former leader. A former leader that is in contact with the new leader responds within
     /// one or two heartbeat intervals.</summary>
@@ -217,7 +218,7 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
 
         List<ulong> ids = [];
         for (WriteWaiter? write = oldest; write is not null && IsOverdue(write)
-            && ids.Count < ForwardQuery.MaxIds; write = WaiterList<WriteWaiter>.After(write))
+            && ids.Count < ForwardStatusRequest.MaxIds; write = WaiterList<WriteWaiter>.After(write))
         {
             if (_followed == (write.ForwardedTo, write.Term))
             {
@@ -228,7 +229,7 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         if (ids.Count > 0)
         {
             _nextQueryMs = context.NowMs + OverdueMs;
-            context.Outbox.Send(new ForwardQuery(context.Self, context.Core.Leader, context.Core.Term, ids));
+            context.Outbox.Send(new ForwardStatusRequest(context.Self, context.Core.Leader, context.Core.Term, ids));
         }
     }
 

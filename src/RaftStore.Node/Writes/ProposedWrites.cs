@@ -6,7 +6,7 @@ namespace RaftStore.Node.Writes;
 /// <summary>Tracks writes whose entries are in this node's log, until they are visible and their callers have a response. Event loop only.</summary>
 /// <param name="retry">Retries a local write that was certainly not applied.</param>
 /// <param name="finish">Completes a write that has already been removed from all waiter lists.</param>
-internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> retry, WriteFinisher finish)
+internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> retry, CompleteWriteCallback finish)
 {
     // The writes whose entries are not applied yet, by log index.
     private readonly PendingWriteTable _inLog = new();
@@ -124,4 +124,4 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
 }
 
 /// <summary>Completes a write that is no longer in any list, for its local caller or for the member that forwarded it.</summary>
-internal delegate void WriteFinisher(WriteWaiter write, WriteOutcome outcome);
+internal delegate void CompleteWriteCallback(WriteWaiter write, WriteOutcome outcome);

@@ -49,7 +49,7 @@ internal sealed class WritePath : LoopComponent
     {
         inputs.Add<WriteWaiter>(Handle);
         inputs.Add<ForwardedWritesInput>(Handle);
-        inputs.Add<ForwardQuery>(_forwardHandler.Handle);
+        inputs.Add<ForwardStatusRequest>(_forwardHandler.Handle);
         inputs.Add<ForwardResponse>(_forwarder.Handle);
         inputs.Add<PeerConnectionChange>(_forwarder.Handle);
         inputs.Add<PeerConnectionChange>(_tracer.Handle);

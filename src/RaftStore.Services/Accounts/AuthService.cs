@@ -8,9 +8,9 @@ namespace RaftStore.Services.Accounts;
 /// <summary>The decision on a request to change users, roles or tokens: either the change to apply, or an error.</summary>
 /// <param name="Change">The change; null if there is nothing to change.</param>
 /// <param name="Problem">Why the change is refused; null if it is allowed.</param>
-internal readonly record struct AuthDecision(AuthChange? Change, Problem? Problem)
+internal readonly record struct AuthChangeResult(AuthChange? Change, Problem? Problem)
 {
-    public static AuthDecision Refuse(ProblemType type, string detail) => new(null, new Problem(type, detail));
+    public static AuthChangeResult Refuse(ProblemType type, string detail) => new(null, new Problem(type, detail));
 }
 
 /// <summary>A new token.</summary>
@@ -39,7 +39,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
     /// <summary>Changes users, roles and tokens.</summary>
     /// <param name="decide">Decides what to change. The callback runs again if a concurrent request changes the users, roles or tokens first.</param>
     /// <returns>The error, or null on success.</returns>
-    public async ValueTask<Problem?> ChangeAsync(ServiceCallContext call, Func<AuthView, AuthDecision> decide)
+    public async ValueTask<Problem?> ChangeAsync(ServiceCallContext call, Func<AuthView, AuthChangeResult> decide)
     {
         while (true)
         {
@@ -49,7 +49,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
                 return unread;
             }
 
-            AuthDecision decision = decide(rules);
+            AuthChangeResult decision = decide(rules);
             if ((decision.Problem ?? (decision.Change is null ? null : Check(rules, decision.Change))) is { } refused)
             {
                 return refused;
@@ -72,7 +72,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
 
     /// <summary>Turns authentication on or off.</summary>
     public ValueTask<Problem?> SwitchAsync(ServiceCallContext call, bool isOn) =>
-        ChangeAsync(call, rules => new AuthDecision(rules.IsEnabled == isOn ? null : new AuthChange(rules.Revision, isOn), null));
+        ChangeAsync(call, rules => new AuthChangeResult(rules.IsEnabled == isOn ? null : new AuthChange(rules.Revision, isOn), null));
 
     /// <summary>Creates a user, or changes an existing one.</summary>
     /// <param name="password">The new password; null to keep the present one.</param>
@@ -100,10 +100,10 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
         // only if the auth rules have not changed since the caller was authorized.
         return unusable ?? await ChangeAsync(call with { Caller = Caller.Cluster }, rules => (condition, rules.FindUser(name)) switch
         {
-            _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthDecision(null, denied),
-            (KvConditionKind.NotExists, not null) => AuthDecision.Refuse(ProblemType.ConditionFailed, $"There is a user '{name}' already."),
-            (KvConditionKind.Exists, null) => AuthDecision.Refuse(ProblemType.UserNotFound, $"There is no user '{name}'."),
-            (KvConditionKind.ModRevisionIs, _) => AuthDecision.Refuse(ProblemType.InvalidCondition, "Users have no revisions: use '*'."),
+            _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthChangeResult(null, denied),
+            (KvConditionKind.NotExists, not null) => AuthChangeResult.Refuse(ProblemType.ConditionFailed, $"There is a user '{name}' already."),
+            (KvConditionKind.Exists, null) => AuthChangeResult.Refuse(ProblemType.UserNotFound, $"There is no user '{name}'."),
+            (KvConditionKind.ModRevisionIs, _) => AuthChangeResult.Refuse(ProblemType.InvalidCondition, "Users have no revisions: use '*'."),
             _ => ChangeUser(rules, name, hash, roles),
         });
     }
@@ -111,21 +111,21 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
     /// <summary>Builds the change that creates or updates a user, or returns an error.</summary>
     /// <param name="hash">The hash of the new password; null to keep the current password.</param>
     /// <param name="roles">The new roles; null to keep the current roles.</param>
-    public static AuthDecision ChangeUser(AuthView rules, string name, string? hash, IReadOnlyList<string>? roles)
+    public static AuthChangeResult ChangeUser(AuthView rules, string name, string? hash, IReadOnlyList<string>? roles)
     {
         if (FindMissingRole(rules, roles) is { } missing)
         {
-            return new AuthDecision(null, missing);
+            return new AuthChangeResult(null, missing);
         }
 
         AuthAccount user = rules.FindUser(name) ?? NewAccount(rules, name, isToken: false);
         user = user with { Roles = roles ?? user.Roles };
         user = hash is null ? user : user with { Secret = hash, SecretRevision = rules.Revision + 1 };
-        return new AuthDecision(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [user] }, null);
+        return new AuthChangeResult(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [user] }, null);
     }
 
     /// <summary>Builds the change that deletes a role and revokes it from every account.</summary>
-    public static AuthDecision RemoveRole(AuthView rules, AuthRole role) => new(new AuthChange(rules.Revision, rules.IsEnabled)
+    public static AuthChangeResult RemoveRole(AuthView rules, AuthRole role) => new(new AuthChange(rules.Revision, rules.IsEnabled)
     {
         Removals = [role],
         Puts = [.. rules.Accounts.Where(account => account.Roles.Contains(role.Name)).Select(account =>
@@ -138,9 +138,9 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
     {
         NewToken made = new(TokenHash.NewToken(), lifeMs == 0 ? 0 : NowMs + lifeMs);
         Problem? refused = await ChangeAsync(call, rules => rules.FindToken(name) is not null
-            ? AuthDecision.Refuse(ProblemType.AuthConflict, $"There is a token '{name}' already. Delete it first, or choose another name.")
-            : FindMissingRole(rules, roles) is { } missing ? new AuthDecision(null, missing)
-            : new AuthDecision(new AuthChange(rules.Revision, rules.IsEnabled)
+            ? AuthChangeResult.Refuse(ProblemType.AuthConflict, $"There is a token '{name}' already. Delete it first, or choose another name.")
+            : FindMissingRole(rules, roles) is { } missing ? new AuthChangeResult(null, missing)
+            : new AuthChangeResult(new AuthChange(rules.Revision, rules.IsEnabled)
             {
                 Puts =
                 [

@@ -222,7 +222,7 @@ internal sealed class AuditLog : IAsyncDisposable
 
         void FormatOne(AuditedKeys one)
         {
-            KeysJson.Write(json, one.Keys);
+            KeyRangeJsonWriter.Write(json, one.Keys);
             FormatFlag(json, "write"u8, one.IsWrite ? true : null);
         }
     }

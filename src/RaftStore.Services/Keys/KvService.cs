@@ -101,12 +101,12 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// <summary>Validates and proposes a command, and waits for its outcome.</summary>
     /// <param name="command">The command, including its conditions.</param>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
-    public PendingChange WriteAsync<TCommand>(ServiceCallContext call, TCommand command, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
+    public WriteAwaitable WriteAsync<TCommand>(ServiceCallContext call, TCommand command, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
         where TCommand : IKvCommand, allows ref struct
     {
         if (Check(command) is { } refused)
         {
-            return new PendingChange(default, refused);
+            return new WriteAwaitable(default, refused);
         }
 
         ReadOnlyMemory<byte> encoded = command.Encode();
@@ -133,7 +133,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
             using KvReader? before = Replica.OpenReader();
-            PendingChange written =
+            WriteAwaitable written =
                 Submit(call, command, RequestCost.Estimate(transaction, command.Length), transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
             return Noted(WithReader(await written, before));
         }
@@ -255,14 +255,14 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     }
 
     /// <summary>Proposes a command once fair queuing has admitted it.</summary>
-    private PendingChange Submit(in ServiceCallContext call, ReadOnlyMemory<byte> command, long cost, bool hasValues, ContinuationThread resumeOn)
+    private WriteAwaitable Submit(in ServiceCallContext call, ReadOnlyMemory<byte> command, long cost, bool hasValues, ContinuationThread resumeOn)
     {
         AdmissionTicket admission = fairness.Admit(call, cost, command.Length);
         try
         {
             ValueTask<WriteOutcome> written = admission.Queued is { } queued
                 ? ProposeInTurnAsync(queued, call, command, hasValues, resumeOn) : ProposeAsync(call, command, hasValues, resumeOn);
-            return new PendingChange(written, audit: call.Audit, admission: admission);
+            return new WriteAwaitable(written, audit: call.Audit, admission: admission);
         }
         catch
         {

@@ -15,7 +15,7 @@ internal sealed class HashFault
     private readonly MembershipWorkload _membership;
     private readonly RandomStream _random;
     private SimulatedMachine? _victim;
-    private RepairOperator? _repair;
+    private SimulatedRepairOperator? _repair;
 
     public HashFault(SimulatedWorld world, MembershipWorkload membership)
     {
@@ -29,7 +29,7 @@ internal sealed class HashFault
         if (_world.Profile.FalsifiesHashes)
         {
             _victim = _world.Machines[_random.Below(_world.Profile.Machines)];
-            _repair = new RepairOperator(_world, _membership, _random, _victim, () => false);
+            _repair = new SimulatedRepairOperator(_world, _membership, _random, _victim, () => false);
             Again();
         }
     }

@@ -19,7 +19,7 @@ internal sealed class StateFault
     private readonly Workload _workload;
     private readonly InjectedCorruption _corruption;
     private readonly RandomStream _random;
-    private readonly List<RepairOperator> _repairs = [];
+    private readonly List<SimulatedRepairOperator> _repairs = [];
     private readonly SortedDictionary<int, long> _differsSinceUs = [];
 
     public StateFault(SimulatedWorld world, MembershipWorkload membership, Workload workload)
@@ -34,7 +34,7 @@ internal sealed class StateFault
         {
             _corruption.Victim = _world.Machines[_random.Below(_world.Profile.Machines)];
             _repairs.AddRange(_world.Machines.Select(machine =>
-                new RepairOperator(_world, _membership, _random, machine, () => machine.Replica!.View is { } view && !_corruption.IsIn(view))));
+                new SimulatedRepairOperator(_world, _membership, _random, machine, () => machine.Replica!.View is { } view && !_corruption.IsIn(view))));
             Corrupt();
             Again();
         }

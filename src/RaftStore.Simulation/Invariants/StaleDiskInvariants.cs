@@ -54,7 +54,7 @@ internal sealed class StaleDiskInvariants(SimulatedWorld world)
     private void Keep(SimulatedMachine machine)
     {
         SimulatedDisk copy = machine.Disk.CopyAsSeen();
-        using ShadowNode shadow = new(world, machine, copy);
+        using StaleDiskReplica shadow = new(world, machine, copy);
         if (!shadow.Replica.Core.Configuration.IsSoleVoter(machine.Id))
         {
             (_owner, _copy, _hardState, _lastIndex) = (machine, copy, shadow.Found.HardState, shadow.Replica.Core.LastEntry.Index);
@@ -63,7 +63,7 @@ internal sealed class StaleDiskInvariants(SimulatedWorld world)
 
     private void PutBack(SimulatedMachine machine, Heartbeat heartbeat, byte[] frame)
     {
-        using ShadowNode shadow = new(world, machine, _copy!);
+        using StaleDiskReplica shadow = new(world, machine, _copy!);
         string which = $"{machine.Id}, on a copy of its disk with the log up to {_lastIndex}";
         bool isKnown = shadow.Replica.Core.Knows(heartbeat.From);
         long atMs = machine.NowMs + (isKnown ? 0 : WithoutLeaderMs);
@@ -90,12 +90,12 @@ internal sealed class StaleDiskInvariants(SimulatedWorld world)
     }
 
     /// <summary>A node that runs on a copy of a machine's disk. Its messages are discarded.</summary>
-    private sealed class ShadowNode : IPeerTransport, IDisposable
+    private sealed class StaleDiskReplica : IPeerTransport, IDisposable
     {
         private readonly DataDirectory _directory;
         private readonly RecoveredNode _recovered;
 
-        public ShadowNode(SimulatedWorld world, SimulatedMachine machine, SimulatedDisk disk)
+        public StaleDiskReplica(SimulatedWorld world, SimulatedMachine machine, SimulatedDisk disk)
         {
             _directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
             _recovered = NodeRecovery.Recover(disk, _directory, machine.Identity!, SimulatedMachine.Wal, machine.NowMs, () => world.Events.NowUs);

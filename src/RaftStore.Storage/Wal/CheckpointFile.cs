@@ -21,9 +21,9 @@ public sealed class CheckpointFile : IDisposable
     private const string Name = "checkpoint";
     private const uint Magic = 0x50435352; // "RSCP"
 
-    private readonly TwoSlotFile _slots;
+    private readonly DoubleBufferedFile _slots;
 
-    private CheckpointFile(TwoSlotFile slots) => _slots = slots;
+    private CheckpointFile(DoubleBufferedFile slots) => _slots = slots;
 
     /// <summary>The file's path in a log's directory.</summary>
     public static string PathIn(string directory) => DurableFiles.Combine(directory, Name);
@@ -38,10 +38,10 @@ public sealed class CheckpointFile : IDisposable
             return default;
         }
 
-        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
+        Span<byte> payload = stackalloc byte[DoubleBufferedFile.PayloadBytes];
         try
         {
-            TwoSlotFile.Open(files, PathIn(directory), Magic, cluster, payload).Dispose();
+            DoubleBufferedFile.Open(files, PathIn(directory), Magic, cluster, payload).Dispose();
         }
         catch (DataDirectoryException damage)
         {
@@ -58,11 +58,11 @@ public sealed class CheckpointFile : IDisposable
     {
         if (!files.FileExists(PathIn(directory)))
         {
-            TwoSlotFile.Create(files, directory, Name, Magic, cluster, new byte[TwoSlotFile.PayloadBytes]);
+            DoubleBufferedFile.Create(files, directory, Name, Magic, cluster, new byte[DoubleBufferedFile.PayloadBytes]);
         }
 
-        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
-        TwoSlotFile slots = TwoSlotFile.Open(files, PathIn(directory), Magic, cluster, payload);
+        Span<byte> payload = stackalloc byte[DoubleBufferedFile.PayloadBytes];
+        DoubleBufferedFile slots = DoubleBufferedFile.Open(files, PathIn(directory), Magic, cluster, payload);
         try
         {
             slots.WriteBothDurably(payload);
@@ -77,7 +77,7 @@ public sealed class CheckpointFile : IDisposable
 
     internal void Write(Checkpoint checkpoint)
     {
-        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
+        Span<byte> payload = stackalloc byte[DoubleBufferedFile.PayloadBytes];
         BinaryPrimitives.WriteInt64LittleEndian(payload, checkpoint.Entry.Index);
         BinaryPrimitives.WriteInt64LittleEndian(payload[8..], checkpoint.Entry.Term);
         BinaryPrimitives.WriteUInt128LittleEndian(payload[16..], checkpoint.StateHash);

@@ -36,9 +36,9 @@ internal sealed class DurableLogEndFile : IDisposable
 
     private const uint Magic = 0x45445352; // "RSDE"
 
-    private readonly TwoSlotFile _slots;
+    private readonly DoubleBufferedFile _slots;
 
-    private DurableLogEndFile(TwoSlotFile slots, DurableLogEnd value)
+    private DurableLogEndFile(DoubleBufferedFile slots, DurableLogEnd value)
     {
         _slots = slots;
         Value = value;
@@ -50,9 +50,9 @@ internal sealed class DurableLogEndFile : IDisposable
     /// <summary>Creates the file, with the durable end of an empty log (<see cref="Beginning"/>).</summary>
     internal static void Create(IFileSystem files, string directory, ClusterId cluster)
     {
-        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
+        Span<byte> payload = stackalloc byte[DoubleBufferedFile.PayloadBytes];
         Encode(payload, Beginning);
-        TwoSlotFile.Create(files, directory, Name, Magic, cluster, payload);
+        DoubleBufferedFile.Create(files, directory, Name, Magic, cluster, payload);
     }
 
     /// <summary>Opens the file.</summary>
@@ -61,16 +61,16 @@ internal sealed class DurableLogEndFile : IDisposable
     /// segment.</exception>
     internal static DurableLogEndFile Open(IFileSystem files, string directory, ClusterId cluster)
     {
-        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
+        Span<byte> payload = stackalloc byte[DoubleBufferedFile.PayloadBytes];
         string path = DurableFiles.Combine(directory, Name);
-        TwoSlotFile slots = TwoSlotFile.Open(files, path, Magic, cluster, payload);
+        DoubleBufferedFile slots = DoubleBufferedFile.Open(files, path, Magic, cluster, payload);
         DurableLogEnd end = new(
             new LogPosition(BinaryPrimitives.ReadInt64LittleEndian(payload), BinaryPrimitives.ReadInt64LittleEndian(payload[8..])),
             BinaryPrimitives.ReadUInt32LittleEndian(payload[24..]),
             BinaryPrimitives.ReadInt64LittleEndian(payload[16..]),
             BinaryPrimitives.ReadUInt32LittleEndian(payload[28..]));
-        bool isValid = end.Position is { Segment: > 0 and <= TwoSlotFile.MaxCount, OffsetBytes: >= 0 and <= TwoSlotFile.MaxCount }
-            && end is { LastIndex: >= 0 and <= TwoSlotFile.MaxCount, Epoch: <= MaxEpoch };
+        bool isValid = end.Position is { Segment: > 0 and <= DoubleBufferedFile.MaxCount, OffsetBytes: >= 0 and <= DoubleBufferedFile.MaxCount }
+            && end is { LastIndex: >= 0 and <= DoubleBufferedFile.MaxCount, Epoch: <= MaxEpoch };
         if (!isValid)
         {
             slots.Dispose();
@@ -83,7 +83,7 @@ internal sealed class DurableLogEndFile : IDisposable
     /// <summary>Records how far the log is now durable, without syncing this file.</summary>
     internal void Write(DurableLogEnd end)
     {
-        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
+        Span<byte> payload = stackalloc byte[DoubleBufferedFile.PayloadBytes];
         Encode(payload, end);
         _slots.WriteAlternating(payload);
         Value = end;
@@ -95,7 +95,7 @@ internal sealed class DurableLogEndFile : IDisposable
     /// <summary>Writes the durable end to both slots, and syncs them. Startup always calls this method, in case one of the slots is corrupt.</summary>
     internal void WriteBothDurably(DurableLogEnd end)
     {
-        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
+        Span<byte> payload = stackalloc byte[DoubleBufferedFile.PayloadBytes];
         Encode(payload, end);
         _slots.WriteBothDurably(payload);
         Value = end;

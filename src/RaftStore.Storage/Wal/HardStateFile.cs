@@ -20,9 +20,9 @@ internal sealed class HardStateFile : IDisposable
 
     private const uint Magic = 0x53485352; // "RSHS"
 
-    private readonly TwoSlotFile _slots;
+    private readonly DoubleBufferedFile _slots;
 
-    private HardStateFile(TwoSlotFile slots, HardState value)
+    private HardStateFile(DoubleBufferedFile slots, HardState value)
     {
         _slots = slots;
         Value = value;
@@ -33,17 +33,17 @@ internal sealed class HardStateFile : IDisposable
 
     /// <summary>Creates the file with term 0 and no vote.</summary>
     internal static void Create(IFileSystem files, string directory, ClusterId cluster)
-        => TwoSlotFile.Create(files, directory, Name, Magic, cluster, new byte[TwoSlotFile.PayloadBytes]);
+        => DoubleBufferedFile.Create(files, directory, Name, Magic, cluster, new byte[DoubleBufferedFile.PayloadBytes]);
 
     /// <summary>Opens the file without changing it. Call <see cref="Repair"/> before acting on the stored term and vote.</summary>
     /// <exception cref="DataDirectoryException">Both copies are damaged.</exception>
     internal static HardStateFile Open(IFileSystem files, string directory, ClusterId cluster)
     {
-        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
+        Span<byte> payload = stackalloc byte[DoubleBufferedFile.PayloadBytes];
         string path = DurableFiles.Combine(directory, Name);
-        TwoSlotFile slots = TwoSlotFile.Open(files, path, Magic, cluster, payload);
+        DoubleBufferedFile slots = DoubleBufferedFile.Open(files, path, Magic, cluster, payload);
         long term = BinaryPrimitives.ReadInt64LittleEndian(payload);
-        if (term is < 0 or > TwoSlotFile.MaxCount)
+        if (term is < 0 or > DoubleBufferedFile.MaxCount)
         {
             slots.Dispose();
             throw new DataDirectoryException(path, 0, $"its checksum is correct, but it claims term {term}: another program wrote it");
@@ -60,7 +60,7 @@ internal sealed class HardStateFile : IDisposable
     /// <exception cref="StorageIoException">The write failed, and the disk may hold either the old or the new value.</exception>
     internal void Write(HardState value)
     {
-        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
+        Span<byte> payload = stackalloc byte[DoubleBufferedFile.PayloadBytes];
         payload.Clear();
         BinaryPrimitives.WriteInt64LittleEndian(payload, value.Term);
         BinaryPrimitives.WriteUInt32LittleEndian(payload[8..], value.VotedFor.Value);

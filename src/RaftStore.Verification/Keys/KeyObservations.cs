@@ -33,7 +33,7 @@ internal sealed class KeyObservations
     public bool IsSettled => Events.TrueForAll(HasKnownPlace)
         && !(Events.Exists(entry => !entry.IsCertain && !HasSeen(entry.Written!)) && Events.Exists(MayNeedUnseenWrite));
 
-    /// <summary>Collects the facts that the events prove by themselves.</summary>
+    /// <summary>Collects what follows directly from a key's events, without searching for a linearization.</summary>
     public static KeyObservations Of(string key, IEnumerable<KeyEvent> events)
     {
         KeyObservations facts = new(key);

@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>member</c>: lists, adds, promotes, updates, removes, retains, replaces and repairs members.</summary>
+/// <summary><c>kvctl member</c>: lists, adds, promotes, updates, removes, retains, replaces and repairs members.</summary>
 internal static class MemberCommand
 {
     public static Command Create() =>

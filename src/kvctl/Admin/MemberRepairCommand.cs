@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>member repair</c>: gives a quarantined member the leader's state, and ends its quarantine.</summary>
+/// <summary><c>kvctl member repair</c>: gives a quarantined member the leader's state, and ends its quarantine.</summary>
 internal static class MemberRepairCommand
 {
     /// <summary>If no node can report progress for this long, the command gives up. The repair itself continues.</summary>

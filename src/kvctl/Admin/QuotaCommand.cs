@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>quota</c>: sets, lists and deletes the quotas of prefixes.</summary>
+/// <summary><c>kvctl quota</c>: sets, lists and deletes the quotas of prefixes.</summary>
 internal static class QuotaCommand
 {
     public static Command Create() =>

@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>settings</c>: shows the cluster's settings; <c>settings set</c> changes some of them.</summary>
+/// <summary><c>kvctl settings</c>: shows the cluster's settings; <c>settings set</c> changes some of them.</summary>
 internal static class SettingsCommand
 {
     private static readonly (string Suffix, int Shift)[] SizeUnits = [("KiB", 10), ("MiB", 20), ("GiB", 30), ("TiB", 40)];

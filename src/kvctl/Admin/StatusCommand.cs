@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>status</c>: prints a table of all members. Each row combines the member's own status with the leader's view of that member.</summary>
+/// <summary><c>kvctl status</c>: prints a table of all members. Each row combines the member's own status with the leader's view of that member.</summary>
 internal static class StatusCommand
 {
     /// <summary>The columns to omit on a narrow terminal, least useful first.</summary>
@@ -207,7 +207,7 @@ internal static class StatusCommand
         if (view.ForeignNodes.Count > 0)
         {
             json.WriteStartObject("otherClusters");
-            foreach (ForeignNode node in view.ForeignNodes)
+            foreach (OtherClusterNode node in view.ForeignNodes)
             {
                 json.WriteString(node.Address, node.ClusterId);
             }

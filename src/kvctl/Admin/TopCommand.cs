@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>top</c>: shows the load of every member in a table that refreshes periodically.</summary>
+/// <summary><c>kvctl top</c>: shows the load of every member in a table that refreshes periodically.</summary>
 internal static class TopCommand
 {
     /// <summary>Moves the terminal's cursor to the top left, and clears what is below.</summary>

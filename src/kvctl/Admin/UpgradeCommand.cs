@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>upgrade finalize</c>: ends a rolling upgrade.</summary>
+/// <summary><c>kvctl upgrade finalize</c>: ends a rolling upgrade.</summary>
 internal static class UpgradeCommand
 {
     public static Command Create()

@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary><c>auth enable</c>, <c>disable</c> and <c>status</c>, and <c>login</c>.</summary>
+/// <summary><c>kvctl auth</c> enables or disables authentication, and shows its status. <c>kvctl login</c> logs a user in.</summary>
 internal static class AuthCommand
 {
     public static Command Create() =>

@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary><c>delete</c> for users, roles and tokens.</summary>
+/// <summary>The <c>delete</c> subcommand of <c>kvctl user</c>, <c>kvctl role</c> and <c>kvctl token</c>.</summary>
 internal static class AuthDeleteCommand
 {
     /// <param name="what">"user", "role" or "token".</param>

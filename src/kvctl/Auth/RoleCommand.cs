@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary><c>role list</c>, <c>set</c> and <c>delete</c>.</summary>
+/// <summary><c>kvctl role</c>: lists, sets and deletes roles.</summary>
 internal static class RoleCommand
 {
     private const string KeysHelp = "A key, or a prefix with * after it: 'app/*'. May be given several times.";

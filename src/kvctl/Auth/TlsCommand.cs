@@ -6,7 +6,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary><c>tls init</c> and <c>tls client</c>: create a small CA, and issue certificates for nodes and users.</summary>
+/// <summary><c>kvctl tls init</c> and <c>tls client</c>: create a small CA, and issue certificates for nodes and users.</summary>
 internal static class TlsCommand
 {
     private const int CaYears = 10;

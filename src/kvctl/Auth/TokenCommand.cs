@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary><c>token list</c>, <c>create</c> and <c>delete</c>.</summary>
+/// <summary><c>kvctl token</c>: lists, creates and deletes API tokens.</summary>
 internal static class TokenCommand
 {
     public static Command Create() => new("token", "Manages API tokens, for programs.")

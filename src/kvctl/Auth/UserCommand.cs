@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary><c>user list</c>, <c>add</c>, <c>password</c>, <c>roles</c> and <c>delete</c>.</summary>
+/// <summary><c>kvctl user</c>: lists, adds and deletes users, and changes their passwords and roles.</summary>
 internal static class UserCommand
 {
     private const string NewPasswordVariable = "KVCTL_NEW_PASSWORD";

@@ -8,7 +8,7 @@ using RaftStore.Raft;
 
 namespace RaftStore.Kvctl.Backups;
 
-/// <summary><c>backup list</c>, <c>verify</c> and <c>restore</c>: work on the target of automatic backups, without any node.</summary>
+/// <summary><c>kvctl backup list</c>, <c>verify</c> and <c>restore</c>: work on the target of automatic backups, without any node.</summary>
 internal sealed class BackupCommand
 {
     private readonly Argument<string?> _target = new("TARGET") { Description = "The nodes' --backup-to: a directory, or s3://BUCKET/PREFIX." };

@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary><c>bench</c>: a closed-loop load generator.</summary>
+/// <summary><c>kvctl bench</c>: a closed-loop load generator.</summary>
 internal static class BenchCommand
 {
     private const int MaxClients = 10_000;

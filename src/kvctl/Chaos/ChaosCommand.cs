@@ -5,7 +5,7 @@ using RaftStore.Node;
 
 namespace RaftStore.Kvctl.Chaos;
 
-/// <summary><c>chaos</c>: injects faults into nodes that run with <c>--enable-fault-injection</c>, and heals those faults.</summary>
+/// <summary><c>kvctl chaos</c>: injects faults into nodes that run with <c>--enable-fault-injection</c>, and heals those faults.</summary>
 internal static class ChaosCommand
 {
     private const string NodeHelp = "A node: its name, the number of a node of scripts/cluster.sh, or its id.";

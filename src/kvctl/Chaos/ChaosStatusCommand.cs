@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Chaos;
 
-/// <summary><c>chaos status</c>: the injected faults of each node.</summary>
+/// <summary><c>kvctl chaos status</c>: the injected faults of each node.</summary>
 internal static class ChaosStatusCommand
 {
     public static Command Create()

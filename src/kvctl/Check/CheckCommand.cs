@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary><c>check</c>: runs clients against all nodes, injects faults if asked to, and checks every response.</summary>
+/// <summary><c>kvctl check</c>: runs clients against all nodes, injects faults if asked to, and checks every response.</summary>
 internal static class CheckCommand
 {
     private const string DefaultScript = "scripts/cluster.sh";

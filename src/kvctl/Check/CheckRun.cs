@@ -83,13 +83,13 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         }
 
         bool wasInterrupted = cancellationToken.IsCancellationRequested;
-        var finalReads = new FinalReads(session.Io.Error, connections);
-        StateComparison states = await finalReads.RunAsync(workers[0], options.Keys, wasInterrupted ? FinalReads.MaxInterruptedTime : FinalReads.MaxTime,
-            wasInterrupted ? CancellationToken.None : cancellationToken);
-        problems.AddRange(finalReads.Problems);
+        var finalCheck = new FinalStateCheck(session.Io.Error, connections);
+        StateComparison states = await finalCheck.RunAsync(workers[0], options.Keys,
+            wasInterrupted ? FinalStateCheck.MaxInterruptedTime : FinalStateCheck.MaxTime, wasInterrupted ? CancellationToken.None : cancellationToken);
+        problems.AddRange(finalCheck.Problems);
         Operation[] history = [.. workers.SelectMany(worker => worker.History).OrderBy(operation => operation.InvokedAt)];
-        IReadOnlyList<string> missed = await watch.EndAsync(history, wasInterrupted ? TimeSpan.FromSeconds(2) : FinalReads.MaxTime);
-        MirrorCheckResult? mirrored = mirror is null ? null : await mirror.EndAsync(FinalReads.MaxTime, options.KeepsKeys);
+        IReadOnlyList<string> missed = await watch.EndAsync(history, wasInterrupted ? TimeSpan.FromSeconds(2) : FinalStateCheck.MaxTime);
+        MirrorCheckResult? mirrored = mirror is null ? null : await mirror.EndAsync(FinalStateCheck.MaxTime, options.KeepsKeys);
         problems.AddRange([.. missed, .. watch.Problems, .. mirrored?.Errors ?? []]);
 
         CoordinationResult coordinated = await faults.Flood.EvaluateAsync(session.Client, coordination.Evaluate());

@@ -3,7 +3,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Contexts;
 
-/// <summary><c>context add</c>, <c>use</c>, <c>list</c> and <c>remove</c>: named clusters, as in kubectl.</summary>
+/// <summary><c>kvctl context</c>: saves and selects named clusters, as in kubectl.</summary>
 internal static class ContextCommand
 {
     public static Command Create() =>

@@ -7,7 +7,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Doctor;
 
-/// <summary><c>debug bundle</c>: saves a cluster's diagnostics in one archive, for a bug report.</summary>
+/// <summary><c>kvctl debug bundle</c>: saves a cluster's diagnostics in one archive, for a bug report.</summary>
 /// <remarks>The bundle must not contain keys, values or secrets. The bundle is built only from a fixed list of safe endpoints, never from logs, flags, the
 /// environment or accounts. Status responses are parsed and serialized again, which drops any field that a newer server adds.</remarks>
 internal static class DebugCommand

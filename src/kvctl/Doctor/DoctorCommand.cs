@@ -3,7 +3,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Doctor;
 
-/// <summary><c>doctor</c>: checks a cluster, and says what to do about each problem.</summary>
+/// <summary><c>kvctl doctor</c>: checks a cluster, and says what to do about each problem.</summary>
 internal static class DoctorCommand
 {
     public static Command Create()

@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Keys;
 
-/// <summary><c>compact REV</c>: drops the history before a revision.</summary>
+/// <summary><c>kvctl compact REV</c>: drops the history before a revision.</summary>
 internal static class CompactCommand
 {
     public static Command Create()

@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Keys;
 
-/// <summary><c>del KEY</c> and <c>del --prefix P</c>.</summary>
+/// <summary><c>kvctl del</c>: deletes one key, or all keys with a prefix.</summary>
 internal static class DelCommand
 {
     private const int ProgressPeriodMs = 1000;

@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Keys;
 
-/// <summary><c>get KEY</c>: prints the value, byte for byte.</summary>
+/// <summary><c>kvctl get KEY</c>: prints the value, byte for byte.</summary>
 internal static class GetCommand
 {
     private static readonly byte[] NewLine = [(byte)'\n'];

@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Keys;
 
-/// <summary><c>history KEY</c>: the past values of one key, newest first.</summary>
+/// <summary><c>kvctl history KEY</c>: the past values of one key, newest first.</summary>
 internal static class HistoryCommand
 {
     public static Command Create()

@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Keys;
 
-/// <summary><c>list [PREFIX]</c>: keys and values in byte order, all read at the same revision.</summary>
+/// <summary><c>kvctl list [PREFIX]</c>: keys and values in byte order, all read at the same revision.</summary>
 internal static class ListCommand
 {
     public static Command Create()

@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Keys;
 
-/// <summary><c>put KEY VALUE</c>: writes a key.</summary>
+/// <summary><c>kvctl put KEY VALUE</c>: writes a key.</summary>
 internal static class PutCommand
 {
     public static Command Create()

@@ -3,7 +3,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Keys;
 
-/// <summary><c>txn FILE</c>: executes a transaction in the HTTP API's JSON format.</summary>
+/// <summary><c>kvctl txn FILE</c>: executes a transaction in the HTTP API's JSON format.</summary>
 internal static class TxnCommand
 {
     private const string Example = """

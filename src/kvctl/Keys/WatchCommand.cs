@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Keys;
 
-/// <summary><c>watch KEY</c> and <c>watch --prefix P</c>: prints changes as they happen.</summary>
+/// <summary><c>kvctl watch KEY</c> and <c>watch --prefix P</c>: prints changes as they happen.</summary>
 internal static class WatchCommand
 {
     public static Command Create()

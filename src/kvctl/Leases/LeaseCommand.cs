@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Leases;
 
-/// <summary><c>lease grant</c>, <c>keepalive</c>, <c>revoke</c>, <c>list</c> and <c>get</c>.</summary>
+/// <summary><c>kvctl lease</c>: grants, renews, revokes and shows leases.</summary>
 internal static class LeaseCommand
 {
     public static Command Create() =>

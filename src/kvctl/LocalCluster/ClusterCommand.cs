@@ -14,7 +14,7 @@ internal sealed class ClusterException(string message, int code = 1) : Exception
     public int Code => code;
 }
 
-/// <summary><c>cluster</c>: runs a cluster on this machine. <c>scripts/cluster.sh</c> builds the programs and then calls this command.</summary>
+/// <summary><c>kvctl cluster</c>: runs a cluster on this machine. <c>scripts/cluster.sh</c> builds the programs and then calls this command.</summary>
 internal static class ClusterCommand
 {
     private const int InterruptedCode = 130;

@@ -6,7 +6,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Locks;
 
-/// <summary><c>lock NAME [-- COMMAND]</c> and <c>elect NAME VALUE</c>.</summary>
+/// <summary><c>kvctl lock</c> holds a lock, optionally while a command runs. <c>kvctl elect</c> campaigns in an election.</summary>
 internal static class LockCommand
 {
     /// <summary>How long the command waits silently before it prints what it is waiting for.</summary>

@@ -4,7 +4,8 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary><c>import --from-etcd</c>: copies a running etcd cluster, and keeps copying its changes until the clients have moved to the new store.</summary>
+/// <summary><c>kvctl import --from-etcd</c>: copies a running etcd cluster, and keeps copying its changes until the clients have moved to the new
+/// store.</summary>
 internal static class EtcdImportCommand
 {
     private const int DifferencesShown = 10;

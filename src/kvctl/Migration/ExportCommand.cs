@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary><c>export [PREFIX]</c>: keys and values as lines of JSON, for <c>import</c>.</summary>
+/// <summary><c>kvctl export [PREFIX]</c>: keys and values as lines of JSON, for <c>import</c>.</summary>
 internal static class ExportCommand
 {
     private const long ProgressPeriodMs = 2000;

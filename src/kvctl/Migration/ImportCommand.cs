@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary><c>import FILE</c>: loads a file that <c>export</c> created.</summary>
+/// <summary><c>kvctl import FILE</c>: loads a file that <c>export</c> created.</summary>
 internal static class ImportCommand
 {
     /// <summary>Keys per transaction. A transaction can write at most 128 keys.</summary>

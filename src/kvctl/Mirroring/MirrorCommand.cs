@@ -7,7 +7,7 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Mirroring;
 
-/// <summary><c>mirror</c>: continuously replicates a prefix to another cluster. Subcommands let the user inspect, verify, promote or reset the mirrored
+/// <summary><c>kvctl mirror</c>: continuously replicates a prefix to another cluster. Subcommands let the user inspect, verify, promote or reset the mirrored
 /// copy.</summary>
 internal sealed class MirrorCommand
 {

@@ -4,7 +4,7 @@ using RaftStore.Simulation;
 
 namespace RaftStore.Kvctl.Sim;
 
-/// <summary><c>sim</c>: simulates whole clusters under faults, in virtual time.</summary>
+/// <summary><c>kvctl sim</c>: simulates whole clusters under faults, in virtual time.</summary>
 internal static class SimCommand
 {
     /// <summary>The maximum for both the first seed and the number of seeds, so that their sum cannot overflow.</summary>

@@ -2,7 +2,7 @@ using RaftStore.Kvctl.Sessions;
 
 namespace RaftStore.Kvctl.Snapshots;
 
-/// <summary><c>snapshot save</c>, <c>inspect</c> and <c>restore</c>: create and verify backups, and start new clusters from them.</summary>
+/// <summary><c>kvctl snapshot save</c>, <c>inspect</c> and <c>restore</c>: create and verify backups, and start new clusters from them.</summary>
 internal static class SnapshotCommand
 {
     private const string DefaultName = "n1";

@@ -6,7 +6,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Kvctl.Snapshots;
 
-/// <summary><c>snapshot save</c>: downloads to a temporary file, verifies and syncs it, then renames it.</summary>
+/// <summary><c>kvctl snapshot save</c>: downloads to a temporary file, verifies and syncs it, then renames it.</summary>
 internal static class SnapshotSaveCommand
 {
     public static async Task<int> RunAsync(Session session, string file, CancellationToken cancellationToken)

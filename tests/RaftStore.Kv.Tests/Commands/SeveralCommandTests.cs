@@ -16,7 +16,7 @@ public sealed class SeveralCommandTests
     public void Operations_OfOneCommand_ShareRevision(int versionsAtOnce)
     {
         KvState state = new(KvLimits.Default);
-        AppliedEntry entry = new(state);
+        ApplyContext entry = new(state);
         ApplyWhole(entry, 1, [.. Enumerable.Range(0, 20).Select(number => PutCommand.Encode(Bytes.Numbered("a", number), "1"u8))]);
 
         byte[][] operations =
@@ -36,7 +36,7 @@ public sealed class SeveralCommandTests
         Assert.Equal(versionsAtOnce < int.MaxValue, calls > 1);
     }
 
-    private static int ApplyWhole(AppliedEntry entry, long index, byte[][] operations, int versionsAtOnce = int.MaxValue)
+    private static int ApplyWhole(ApplyContext entry, long index, byte[][] operations, int versionsAtOnce = int.MaxValue)
     {
         entry.Begin(index, 0);
         entry.Result = new CommandKind<SeveralCommand>().Apply([SeveralCommand.Kind, .. operations.SelectMany(WithLength)], entry);
@@ -68,13 +68,13 @@ public sealed class SeveralCommandTests
 
         bool ICommand<SeveralCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;
 
-        KvResult ICommand<SeveralCommand>.Apply(AppliedEntry entry)
+        KvResult ICommand<SeveralCommand>.Apply(ApplyContext entry)
         {
             entry.ContinueWith(ApplyEach(entry, _operations.ToArray()));
             return default;
         }
 
-        private static IEnumerator ApplyEach(AppliedEntry entry, byte[] operations)
+        private static IEnumerator ApplyEach(ApplyContext entry, byte[] operations)
         {
             List<KvResult> parts = [];
             for (int at = 0; at < operations.Length; at += 1 + operations[at])
@@ -86,10 +86,10 @@ public sealed class SeveralCommandTests
             entry.Result = entry.Unchanged(KvStatus.Done) with { Parts = parts };
         }
 
-        private static KvResult Apply(AppliedEntry entry, ReadOnlySpan<byte> operation)
+        private static KvResult Apply(ApplyContext entry, ReadOnlySpan<byte> operation)
         {
-            Assert.Null(CommandList.Check(operation));
-            return CommandList.Find(operation)!.Apply(operation, entry);
+            Assert.Null(CommandRegistry.Check(operation));
+            return CommandRegistry.Find(operation)!.Apply(operation, entry);
         }
     }
 }

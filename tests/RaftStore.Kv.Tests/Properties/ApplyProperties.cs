@@ -17,7 +17,7 @@ public sealed class ApplyProperties
     [Fact]
     public void Generators_EveryKindOfCommand_IsExecuted()
     {
-        SortedSet<byte> missing = [.. Enumerable.Range(0, 256).Select(kind => (byte)kind).Where(kind => CommandList.Find([kind]) is not null)];
+        SortedSet<byte> missing = [.. Enumerable.Range(0, 256).Select(kind => (byte)kind).Where(kind => CommandRegistry.Find([kind]) is not null)];
         foreach (Step[] log in Step.Logs(Commands.Any, Gen.Const(RulesVersion.Latest), Gen.Const(false)).Array[1000].Single())
         {
             KvStore store = new();
@@ -77,7 +77,7 @@ public sealed class ApplyProperties
                     using KvReader reader = store.OpenReader()!;
                     KvView before = reader.View;
                     KvResult result = step.ApplyTo(store);
-                    if (CommandList.Find(step.Command) is { IsRequest: true })
+                    if (CommandRegistry.Find(step.Command) is { IsRequest: true })
                     {
                         AssertPermitted(before.Table<AuthView>().PermissionsOf(SenderOf(step.Command)), before, store.Current, result);
                     }

@@ -75,7 +75,7 @@ internal static class FrameSamples
         yield return Bytes(Chunk());
         yield return Bytes(Forward("x", "yz"));
         yield return Bytes(Results());
-        yield return Bytes(MessageEncoder.Encode(Cluster, new ForwardQuery(From, To, Term, [1000, 1001]), out _));
+        yield return Bytes(MessageEncoder.Encode(Cluster, new ForwardStatusRequest(From, To, Term, [1000, 1001]), out _));
         yield return Bytes(Results(FrameKind.ForwardQueryResponse));
         ClusterView view = new(true, From, Term, 9,
             [new ClusterMemberView(Members.Voters[0], IsVoter: true, IsCaughtUp: false, 9, 8, -1, new SnapshotTransfer(5, 7))]);

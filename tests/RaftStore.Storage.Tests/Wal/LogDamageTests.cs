@@ -170,7 +170,7 @@ public sealed class LogDamageTests
     [Theory]
     [InlineData(DurablePath)]
     [InlineData(HardStatePath)]
-    public void TwoSlotFile_BothCopiesDamaged_IsRefused(string path)
+    public void DoubleBufferedFile_BothCopiesDamaged_IsRefused(string path)
     {
         CrashingFileSystem disk = SmallLog(out _);
         byte[] content = disk.Content(path);
@@ -187,7 +187,7 @@ public sealed class LogDamageTests
     [Theory]
     [InlineData(DurablePath)]
     [InlineData(HardStatePath)]
-    public void TwoSlotFile_OneCopyDamaged_IsRepaired(string path)
+    public void DoubleBufferedFile_OneCopyDamaged_IsRepaired(string path)
     {
         CrashingFileSystem disk = SmallLog(out string expected);
         foreach (int place in new[] { 33, 4096 + 33 })

@@ -35,7 +35,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => _plan.IsAllowed(permissions, state);
 
-    KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
+    KvResult ICommand<TransactionCommand>.Apply(ApplyContext entry)
     {
         // Rules versions before 4 forbid large transactions and duplicate keys. A transaction that breaks these rules is not malformed, so return an error
         // instead of stopping the node.
@@ -65,7 +65,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
         return result;
     }
 
-    private static IEnumerator CheckAndExecute(TransactionPlan plan, AppliedEntry entry)
+    private static IEnumerator CheckAndExecute(TransactionPlan plan, ApplyContext entry)
     {
         KvState state = entry.State;
         TransactionCost cost = new(state.Versions, ChangeId.Latest, state.Limits, new RevisionBounds(state.CompactedRevision, state.Revision), state);
@@ -89,7 +89,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
         yield return null;
     }
 
-    private static IEnumerator Execute(TransactionBranch branch, AppliedEntry entry)
+    private static IEnumerator Execute(TransactionBranch branch, ApplyContext entry)
     {
         List<KvResult> parts = new(branch.Operations.Length);
         for (int i = 0; i < branch.Operations.Length; i++)
@@ -104,7 +104,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
                 continue;
             }
 
-            KvResult part = CommandList.Find(command.Span)!.Apply(command.Span, entry);
+            KvResult part = CommandRegistry.Find(command.Span)!.Apply(command.Span, entry);
             KvInvariant.Check(part.Status == KvStatus.Done, "an operation was refused in the middle of a transaction");
             parts.Add(part);
 

@@ -53,9 +53,9 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     internal PrefixQuota? Exceeded { get; private set; }
 
     /// <summary>The budget for the items that range operations return inline in the result. Valid only after <see cref="Check"/>.</summary>
-    internal InlineItemBudget Inline => _measuresRanges
-        ? InlineItemBudget.Unlimited
-        : InlineItemBudget.Default with { Bytes = Math.Min(InlineItemBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes) };
+    internal ResultSizeBudget Inline => _measuresRanges
+        ? ResultSizeBudget.Unlimited
+        : ResultSizeBudget.Default with { Bytes = Math.Min(ResultSizeBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes) };
 
     private bool CountsKeys => _measuresRanges || limits.MaxRangeKeys != KvLimits.None;
 

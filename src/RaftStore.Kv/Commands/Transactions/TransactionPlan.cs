@@ -22,7 +22,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
     internal bool IsAllowed(AccountPermissions permissions, KvState? state) =>
         Compares.All(compare => compare.Range is { } range ? permissions.MayRead(range) : permissions.MayRead(compare.Key.Span))
         && Operations.All(operation => operation.Nested?.IsAllowed(permissions, state)
-            ?? CommandList.Find(operation.Command.Span)!.IsAllowed(operation.Command.Span, permissions, state));
+            ?? CommandRegistry.Find(operation.Command.Span)!.IsAllowed(operation.Command.Span, permissions, state));
 
     /// <summary>The number of comparisons and operations in all branches.</summary>
     internal int Total => Compares.Length + Operations.Sum(operation => 1 + (operation.Nested?.Total ?? 0));
@@ -112,7 +112,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
             return error;
         }
 
-        return CommandList.Find(command)!.IsOperation && command[3] == (byte)KvConditionKind.None
+        return CommandRegistry.Find(command)!.IsOperation && command[3] == (byte)KvConditionKind.None
             ? null
             : FormattableString.Invariant($"command kind {command[0]} with condition {command[3]} cannot be part of a transaction");
     }

@@ -11,7 +11,8 @@ internal sealed class TransactionQuotaCheck(KvState state)
 {
     private static readonly Comparer<KeySizeChange> KeyOrder = Comparer<KeySizeChange>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
-    private static readonly Comparer<QuotaTable.Meter> InnermostFirst = Comparer<QuotaTable.Meter>.Create((left, right) => right.Position - left.Position);
+    private static readonly Comparer<QuotaTable.QuotaUsageMeter> InnermostFirst =
+        Comparer<QuotaTable.QuotaUsageMeter>.Create((left, right) => right.Position - left.Position);
 
     /// <summary>The transaction's puts whose keys are covered by a prefix quota. A put is removed from this set if a later operation overwrites or deletes its
     /// key.</summary>
@@ -26,7 +27,7 @@ internal sealed class TransactionQuotaCheck(KvState state)
     {
         Add(branch);
         RangeSet deleted = new(_deletes);
-        foreach ((QuotaTable.Meter meter, QuotaUsageDelta ofPuts) in GrowthOfPuts(deleted))
+        foreach ((QuotaTable.QuotaUsageMeter meter, QuotaUsageDelta ofPuts) in GrowthOfPuts(deleted))
         {
             if (meter.Allows(ofPuts))
             {
@@ -59,13 +60,13 @@ internal sealed class TransactionQuotaCheck(KvState state)
 
     /// <summary>The usage that the puts add to each quota. If the transaction deletes a key and then puts it, this method counts the key as new.
     /// <see cref="Check"/> later subtracts the sizes of the deleted keys from this usage.</summary>
-    private SortedDictionary<QuotaTable.Meter, QuotaUsageDelta> GrowthOfPuts(RangeSet deleted)
+    private SortedDictionary<QuotaTable.QuotaUsageMeter, QuotaUsageDelta> GrowthOfPuts(RangeSet deleted)
     {
-        SortedDictionary<QuotaTable.Meter, QuotaUsageDelta> sums = new(InnermostFirst);
+        SortedDictionary<QuotaTable.QuotaUsageMeter, QuotaUsageDelta> sums = new(InnermostFirst);
         foreach (KeySizeChange put in _puts)
         {
             QuotaUsageDelta growth = QuotaUsageDelta.Of(deleted.Contains(put.Key.Span) ? 0 : put.BytesBefore, put.BytesAfter);
-            for (QuotaTable.Meter? meter = state.Quotas.Innermost(put.Key.Span); meter is not null; meter = meter.Outer)
+            for (QuotaTable.QuotaUsageMeter? meter = state.Quotas.Innermost(put.Key.Span); meter is not null; meter = meter.Outer)
             {
                 sums[meter] = sums.GetValueOrDefault(meter) + growth;
             }

@@ -207,6 +207,6 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
     }
 
     private async Task<HeaderResponse> ChangeAsync(EtcdCall call, Func<AuthView, AuthChange> decide) =>
-        await auth.ChangeAsync(call.Service, rules => new AuthDecision(decide(rules), null)) is { } refused
+        await auth.ChangeAsync(call.Service, rules => new AuthChangeResult(decide(rules), null)) is { } refused
             ? throw EtcdErrors.Of(refused) : new HeaderResponse { Header = node.Header() };
 }

@@ -24,8 +24,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     /// <summary>The key range that holds the waiters of the named queue.</summary>
     public static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
 
-    /// <summary>Returns a call context whose idempotency key is derived from the waiter's key. Calls with the same lock name and lease share one key in the
-    /// queue. If two calls share a key, one may try to delete the key (<see cref="TryLeaveAsync"/>) while the other tries to keep it (<see cref="PinAsync"/>).
+    /// <summary>Returns a call context whose idempotency key is derived from the waiter's key. Calls with the same lock name and lease share one entry in the
+    /// queue. One call may try to delete that entry (<see cref="TryLeaveAsync"/>) while another tries to keep it (<see cref="PinAsync"/>).
     /// Both methods use the same idempotency key, so the store applies only the write that arrives first.</summary>
     private static ServiceCallContext Idempotent(EtcdCall call, KeyValue own) => call.Service with
     {
@@ -68,7 +68,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
                     return (own, entered.Header!);
                 }
 
-                // Calls with the same lease share one key in the queue. Protect the shared key, so that a failed call cannot delete it while this call holds
+                // Calls with the same lease share one entry in the queue. Protect the shared key, so that a failed call cannot delete it while this call holds
                 // the lock.
                 bool hasAnotherLeft = await PinAsync(call, own);
                 if (isOldest && await WaitForTurnAsync(call, Under(name), own))

@@ -100,14 +100,15 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
             (PutRoleRequest body, Problem? invalid) = await ReadAsync<PutRoleRequest>(context, request);
             AuthRole changed = null!;
             return invalid ?? AuthJson.Validate(body, name, out changed)
-                ?? await auth.ChangeAsync(request.Call, rules => new AuthDecision(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [changed] }, null))
+                ?? await auth.ChangeAsync(
+                    request.Call, rules => new AuthChangeResult(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [changed] }, null))
                 ?? Write(context, new NameResponse(name));
         }
 
         if (HttpMethods.IsDelete(context.Request.Method))
         {
             return await auth.ChangeAsync(request.Call,
-                rules => rules.FindRole(name) is { } role ? AuthService.RemoveRole(rules, role) : new AuthDecision(null, NoRole(name)))
+                rules => rules.FindRole(name) is { } role ? AuthService.RemoveRole(rules, role) : new AuthChangeResult(null, NoRole(name)))
                 ?? Write(context, new NameResponse(name));
         }
 
@@ -146,11 +147,11 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         {
             if (find(rules) is not { } found)
             {
-                return new AuthDecision(null, missing);
+                return new AuthChangeResult(null, missing);
             }
 
             name = found.Name;
-            return new AuthDecision(new AuthChange(rules.Revision, rules.IsEnabled) { Removals = [found] }, null);
+            return new AuthChangeResult(new AuthChange(rules.Revision, rules.IsEnabled) { Removals = [found] }, null);
         }) ?? Write(context, new NameResponse(name));
     }
 

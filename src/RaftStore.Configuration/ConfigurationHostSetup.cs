@@ -11,9 +11,9 @@ namespace RaftStore.Configuration;
 /// <summary>Makes a host bind its options within a <see cref="ConfigurationReadScope"/>, and connects each RaftStore source to the host's logger.</summary>
 /// <remarks>An extension method on a configuration builder has no access to the host's service collection. Like <c>WebApplicationFactory</c>, this class
 /// registers its services when the host raises the HostBuilding diagnostic event. Hosts without a RaftStore source are left unchanged.</remarks>
-internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>
+internal sealed class ConfigurationHostSetup : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>
 {
-    private static readonly Lazy<IDisposable> Subscription = new(() => DiagnosticListener.AllListeners.Subscribe(new HostIntegration()));
+    private static readonly Lazy<IDisposable> Subscription = new(() => DiagnosticListener.AllListeners.Subscribe(new ConfigurationHostSetup()));
 
     public static void ListenForHosts() => _ = Subscription.Value;
 
@@ -23,7 +23,7 @@ internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver
         if (services.LastOrDefault(service => service.ServiceType == typeof(IOptionsFactory<>) && !service.IsKeyedService)?.ImplementationType
             == typeof(OptionsFactory<>))
         {
-            services.AddTransient(typeof(IOptionsFactory<>), typeof(ConsistentOptionsFactory<>));
+            services.AddTransient(typeof(IOptionsFactory<>), typeof(SingleRevisionOptionsFactory<>));
         }
     }
 
@@ -63,7 +63,7 @@ internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver
 
     /// <summary><see cref="IOptions{T}"/>, <see cref="IOptionsSnapshot{T}"/> and <see cref="IOptionsMonitor{T}"/> all create their options objects through this
     /// factory.</summary>
-    private sealed class ConsistentOptionsFactory<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T>(
+    private sealed class SingleRevisionOptionsFactory<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T>(
         IEnumerable<IConfigureOptions<T>> setups, IEnumerable<IPostConfigureOptions<T>> postConfigures, IEnumerable<IValidateOptions<T>> validations)
         : OptionsFactory<T>(setups, postConfigures, validations), IOptionsFactory<T>
         where T : class

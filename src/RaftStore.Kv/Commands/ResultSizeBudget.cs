@@ -7,15 +7,15 @@ namespace RaftStore.Kv.Commands;
 /// deferred query against its own store.</summary>
 /// <param name="Keys">Maximum number of live keys to scan.</param>
 /// <param name="Bytes">How many bytes the items may take in the result.</param>
-internal record struct InlineItemBudget(long Keys, long Bytes)
+internal record struct ResultSizeBudget(long Keys, long Bytes)
 {
     /// <summary>The default budget. A read that fits the default budget takes under a millisecond, and its response needs little memory while it waits to be
     /// sent.</summary>
-    internal static readonly InlineItemBudget Default = new(1000, 64 << 10);
+    internal static readonly ResultSizeBudget Default = new(1000, 64 << 10);
 
     /// <summary>The unlimited budget, which applies before rules version 3. Rules versions 1 and 2 reject a range that is too large, instead of deferring the
     /// read.</summary>
-    internal static readonly InlineItemBudget Unlimited = new(long.MaxValue, long.MaxValue);
+    internal static readonly ResultSizeBudget Unlimited = new(long.MaxValue, long.MaxValue);
 
     /// <summary>Reads a range and charges its cost to the budget. The decision to defer a read depends only on the replicated state.</summary>
     /// <param name="asOf">The present state.</param>

@@ -13,7 +13,7 @@ namespace RaftStore.Services.Keys;
 /// <param name="audit">The audit entry that records the revision, or null.</param>
 /// <param name="admission">The write's fair queuing ticket, which is held until the write completes.</param>
 /// <remarks>This struct is used instead of an async method, which would allocate memory for each write.</remarks>
-internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem? refused = null, AuditEntry? audit = null, AdmissionTicket admission = default)
+internal readonly struct WriteAwaitable(ValueTask<WriteOutcome> written, Problem? refused = null, AuditEntry? audit = null, AdmissionTicket admission = default)
 {
     /// <summary>Called by <c>await</c>.</summary>
     public Awaiter GetAwaiter() => new(written.GetAwaiter(), refused, audit, admission);

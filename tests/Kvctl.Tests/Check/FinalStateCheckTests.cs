@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Check;
 namespace RaftStore.Kvctl.Tests.Check;
 
 [Trait("Speed", "Slow")]
-public sealed class FinalReadsTests
+public sealed class FinalStateCheckTests
 {
     [Fact]
     public async Task Run_SilentNode_EndsInTime()
@@ -15,7 +15,7 @@ public sealed class FinalReadsTests
         CheckRunOptions options = Options();
         using NodeConnection one = new(new CheckTargetNode("n1", silent.Endpoint), clock, options.RequestTimeout);
         NodeConnection[] nodes = [one];
-        var finalReads = new FinalReads(error, nodes);
+        var finalReads = new FinalStateCheck(error, nodes);
         var reader = new CheckWorker(options, new CheckContext(options, nodes, clock), 1);
 
         // A request may take ten minutes, and nobody waits for its end.
@@ -38,7 +38,7 @@ public sealed class FinalReadsTests
         using NodeConnection one = new(new CheckTargetNode("n1", refusing.Endpoint), clock, options.RequestTimeout);
         using NodeConnection two = new(new CheckTargetNode("n2", well.Endpoint), clock, options.RequestTimeout);
         NodeConnection[] nodes = [one, two];
-        var finalReads = new FinalReads(error, nodes);
+        var finalReads = new FinalStateCheck(error, nodes);
         var reader = new CheckWorker(options, new CheckContext(options, nodes, clock), 1);
 
         StateComparison states = await finalReads.RunAsync(reader, options.Keys, TimeSpan.FromSeconds(9), CancellationToken.None);

@@ -3,7 +3,7 @@ using RaftStore.Kv.Commands.Transactions;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Every kind of command that this build supports.</summary>
-internal static class CommandList
+internal static class CommandRegistry
 {
     private static readonly CommandKind?[] ByNumber = IndexByNumber(
     [

@@ -6,7 +6,7 @@ namespace RaftStore.Client;
 /// <summary>A key or a value. Strings (as UTF-8), byte arrays and <see cref="ReadOnlyMemory{T}"/> convert implicitly to this type. Compares in byte
 /// order.</summary>
 /// <remarks>Bytes are not copied, so do not change them during a call.</remarks>
-public readonly struct StoreBytes(ReadOnlyMemory<byte> bytes) : IEquatable<StoreBytes>, IComparable<StoreBytes>
+public readonly struct ByteSequence(ReadOnlyMemory<byte> bytes) : IEquatable<ByteSequence>, IComparable<ByteSequence>
 {
     /// <summary>The bytes.</summary>
     public ReadOnlyMemory<byte> Memory { get; } = bytes;
@@ -22,34 +22,34 @@ public readonly struct StoreBytes(ReadOnlyMemory<byte> bytes) : IEquatable<Store
     public bool IsEmpty => Memory.IsEmpty;
 
     /// <summary>Encodes text as UTF-8.</summary>
-    public static implicit operator StoreBytes(string text) => new(Encoding.UTF8.GetBytes(text));
+    public static implicit operator ByteSequence(string text) => new(Encoding.UTF8.GetBytes(text));
 
     /// <summary>Wraps an array.</summary>
-    public static implicit operator StoreBytes(byte[] bytes) => new(bytes);
+    public static implicit operator ByteSequence(byte[] bytes) => new(bytes);
 
     /// <summary>Wraps bytes.</summary>
-    public static implicit operator StoreBytes(ReadOnlyMemory<byte> bytes) => new(bytes);
+    public static implicit operator ByteSequence(ReadOnlyMemory<byte> bytes) => new(bytes);
 
     /// <summary>Unwraps the bytes.</summary>
-    public static implicit operator ReadOnlyMemory<byte>(StoreBytes bytes) => bytes.Memory;
+    public static implicit operator ReadOnlyMemory<byte>(ByteSequence bytes) => bytes.Memory;
 
     /// <summary>Whether the bytes are equal.</summary>
-    public static bool operator ==(StoreBytes left, StoreBytes right) => left.Equals(right);
+    public static bool operator ==(ByteSequence left, ByteSequence right) => left.Equals(right);
 
     /// <summary>Whether the bytes differ.</summary>
-    public static bool operator !=(StoreBytes left, StoreBytes right) => !left.Equals(right);
+    public static bool operator !=(ByteSequence left, ByteSequence right) => !left.Equals(right);
 
     /// <summary>Compares in byte order.</summary>
-    public static bool operator <(StoreBytes left, StoreBytes right) => left.CompareTo(right) < 0;
+    public static bool operator <(ByteSequence left, ByteSequence right) => left.CompareTo(right) < 0;
 
     /// <summary>Compares in byte order.</summary>
-    public static bool operator <=(StoreBytes left, StoreBytes right) => left.CompareTo(right) <= 0;
+    public static bool operator <=(ByteSequence left, ByteSequence right) => left.CompareTo(right) <= 0;
 
     /// <summary>Compares in byte order.</summary>
-    public static bool operator >(StoreBytes left, StoreBytes right) => left.CompareTo(right) > 0;
+    public static bool operator >(ByteSequence left, ByteSequence right) => left.CompareTo(right) > 0;
 
     /// <summary>Compares in byte order.</summary>
-    public static bool operator >=(StoreBytes left, StoreBytes right) => left.CompareTo(right) >= 0;
+    public static bool operator >=(ByteSequence left, ByteSequence right) => left.CompareTo(right) >= 0;
 
     /// <summary>Copies the bytes.</summary>
     public byte[] ToArray() => Memory.ToArray();
@@ -58,13 +58,13 @@ public readonly struct StoreBytes(ReadOnlyMemory<byte> bytes) : IEquatable<Store
     public override string ToString() => Encoding.UTF8.GetString(Span);
 
     /// <inheritdoc/>
-    public bool Equals(StoreBytes other) => Span.SequenceEqual(other.Span);
+    public bool Equals(ByteSequence other) => Span.SequenceEqual(other.Span);
 
     /// <inheritdoc/>
-    public override bool Equals(object? obj) => obj is StoreBytes other && Equals(other);
+    public override bool Equals(object? obj) => obj is ByteSequence other && Equals(other);
 
     /// <inheritdoc/>
-    public int CompareTo(StoreBytes other) => Span.SequenceCompareTo(other.Span);
+    public int CompareTo(ByteSequence other) => Span.SequenceCompareTo(other.Span);
 
     /// <inheritdoc/>
     public override int GetHashCode()

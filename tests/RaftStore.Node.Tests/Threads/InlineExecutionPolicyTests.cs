@@ -3,11 +3,11 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Tests.Threads;
 
-public sealed class InlinePolicyTests
+public sealed class InlineExecutionPolicyTests
 {
     private const int Second = 1_000_000;
 
-    private readonly InlinePolicy _policy = new();
+    private readonly InlineExecutionPolicy _policy = new();
 
     [Fact]
     public void WritesInline_SlowThenQuickSyncs_StopsAndResumes()

@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Check;
 
 /// <summary>After the clients have stopped, reads every key on every node and compares the nodes' states. If a node is not ready yet, the check waits for it
 /// until a timeout expires. Not thread-safe.</summary>
-internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> nodes)
+internal sealed class FinalStateCheck(TextWriter log, IReadOnlyList<NodeConnection> nodes)
 {
     /// <summary>The total timeout for reading the keys and comparing the states.</summary>
     public static readonly TimeSpan MaxTime = TimeSpan.FromSeconds(60);

@@ -6,7 +6,7 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Faults;
 
 /// <summary>Simulates an operator who repairs a quarantined machine. The operator may first try a restart, which does not help.</summary>
-internal sealed class RepairOperator
+internal sealed class SimulatedRepairOperator
 {
     private readonly SimulatedWorld _world;
     private readonly MembershipWorkload _membership;
@@ -19,7 +19,7 @@ internal sealed class RepairOperator
 
     /// <summary>Creates the operator for one machine.</summary>
     /// <param name="isRight">Whether the machine's state looks correct to an operator who compares it with other machines.</param>
-    public RepairOperator(SimulatedWorld world, MembershipWorkload membership, RandomStream random, SimulatedMachine machine, Func<bool> isRight)
+    public SimulatedRepairOperator(SimulatedWorld world, MembershipWorkload membership, RandomStream random, SimulatedMachine machine, Func<bool> isRight)
     {
         _world = world;
         _membership = membership;

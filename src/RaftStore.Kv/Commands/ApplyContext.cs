@@ -6,7 +6,7 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>The entry being applied: the state it changes, the work it still has to do, and the result for its proposer.</summary>
-internal sealed class AppliedEntry(KvState state)
+internal sealed class ApplyContext(KvState state)
 {
     private readonly Stack<IEnumerator> _rest = new();
 
@@ -24,7 +24,7 @@ internal sealed class AppliedEntry(KvState state)
     internal bool HasCheckedQuota { get; set; }
 
     /// <summary>The remaining budget for returning range items inline in the result.</summary>
-    internal InlineItemBudget Inline { get; set; }
+    internal ResultSizeBudget Inline { get; set; }
 
     /// <summary>A hint for the next put: the B+tree leaf in which its key probably belongs. A wrong hint is harmless, and only makes the key lookup
     /// slower.</summary>
@@ -45,7 +45,7 @@ internal sealed class AppliedEntry(KvState state)
         state.BeginEntry(index, clusterTimeMs);
         IsOpen = true;
         HasCheckedQuota = false;
-        Inline = state.Rules >= RulesVersion.V3 ? InlineItemBudget.Default : InlineItemBudget.Unlimited;
+        Inline = state.Rules >= RulesVersion.V3 ? ResultSizeBudget.Default : ResultSizeBudget.Unlimited;
         SetCaller(0);
         Result = Unchanged(KvStatus.Done);
     }
@@ -64,7 +64,7 @@ internal sealed class AppliedEntry(KvState state)
     internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) => new(status, state.Revision, 0, 0,
         state.Rules >= RulesVersion.V3 && held is { } item ? item.AsSpan().WithoutValue().ToItem() : held?.ToItem());
 
-    /// <summary>Reads a range as it is now, or as it was at the query's revision; see <see cref="InlineItemBudget.Read"/>.</summary>
+    /// <summary>Reads a range as it is now, or as it was at the query's revision; see <see cref="ResultSizeBudget.Read"/>.</summary>
     internal KvResult Read(in RangeQuery query)
     {
         if (query.Revision != 0 && !new RevisionBounds(state.CompactedRevision, state.Revision).Allow(query.Revision))
@@ -72,7 +72,7 @@ internal sealed class AppliedEntry(KvState state)
             return Unchanged(query.Revision > state.Revision ? KvStatus.FutureRevision : KvStatus.AlreadyCompacted);
         }
 
-        InlineItemBudget budget = Inline;
+        ResultSizeBudget budget = Inline;
         KvResult result = budget.Read(state.Versions, query, ChangeId.Latest, state.LastChange);
         Inline = budget;
         return result;

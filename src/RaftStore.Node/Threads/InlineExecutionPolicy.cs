@@ -4,7 +4,7 @@ namespace RaftStore.Node.Threads;
 
 /// <summary>Decides whether log writes and callers' continuations run inline on the event loop's thread. Running inline is usually cheaper than waking another
 /// thread. Work is offloaded if syncs are slow, or if the event loop is busy while other cores are idle. Thread-safe, unless marked otherwise.</summary>
-internal sealed class InlinePolicy
+internal sealed class InlineExecutionPolicy
 {
     /// <summary>A log write counts as slow above this duration. Handing a slow write to another thread costs less than blocking the event loop.</summary>
     private const long SlowMicroseconds = 4000;

@@ -17,7 +17,7 @@ namespace RaftStore.Storage.Wal;
 /// 32  32 bytes of payload
 /// </code>
 /// </remarks>
-internal sealed class TwoSlotFile : IDisposable
+internal sealed class DoubleBufferedFile : IDisposable
 {
     internal const int SlotBytes = 64;
     internal const int PayloadBytes = 32;
@@ -40,7 +40,7 @@ internal sealed class TwoSlotFile : IDisposable
     private long _sequence;
     private int _newest;
 
-    private TwoSlotFile(IFile file, string path, uint magic, ClusterId cluster)
+    private DoubleBufferedFile(IFile file, string path, uint magic, ClusterId cluster)
     {
         _file = file;
         Path = path;
@@ -64,9 +64,9 @@ internal sealed class TwoSlotFile : IDisposable
 
     /// <summary>Opens the file and reads the newest intact value.</summary>
     /// <exception cref="DataDirectoryException">Neither slot is intact, or the file belongs to another cluster or has a newer format.</exception>
-    internal static TwoSlotFile Open(IFileSystem files, string path, uint magic, ClusterId cluster, Span<byte> payload)
+    internal static DoubleBufferedFile Open(IFileSystem files, string path, uint magic, ClusterId cluster, Span<byte> payload)
     {
-        TwoSlotFile slots = new(files.Open(path, FileOpenMode.ReadWrite), path, magic, cluster);
+        DoubleBufferedFile slots = new(files.Open(path, FileOpenMode.ReadWrite), path, magic, cluster);
         try
         {
             byte[][] found = [slots.ReadSlot(0), slots.ReadSlot(1)];
