@@ -207,7 +207,7 @@ internal static class StatusCommand
         if (view.ForeignNodes.Count > 0)
         {
             json.WriteStartObject("otherClusters");
-            foreach (OtherClusterNode node in view.ForeignNodes)
+            foreach (ForeignNode node in view.ForeignNodes)
             {
                 json.WriteString(node.Address, node.ClusterId);
             }

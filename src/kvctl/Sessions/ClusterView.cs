@@ -9,7 +9,7 @@ internal sealed class ClusterView
     /// <summary>The timeout per node. The timeout is short, so that one hanging node does not delay the whole table.</summary>
     private static readonly TimeSpan NodeTimeout = TimeSpan.FromSeconds(2);
 
-    private ClusterView(string? clusterId, ClusterStatus? cluster, IReadOnlyList<MemberRow> rows, IReadOnlyList<OtherClusterNode> foreignNodes)
+    private ClusterView(string? clusterId, ClusterStatus? cluster, IReadOnlyList<MemberRow> rows, IReadOnlyList<ForeignNode> foreignNodes)
     {
         ClusterId = clusterId;
         Cluster = cluster;
@@ -27,7 +27,7 @@ internal sealed class ClusterView
     public IReadOnlyList<MemberRow> Rows { get; }
 
     /// <summary>The endpoints at which a node of another cluster responds.</summary>
-    public IReadOnlyList<OtherClusterNode> ForeignNodes { get; }
+    public IReadOnlyList<ForeignNode> ForeignNodes { get; }
 
     public bool HasReachableNode => Rows.Any(row => row.Status is not null);
 
@@ -92,7 +92,7 @@ internal sealed class ClusterView
     }
 
     /// <summary>Lists the endpoints that belong to other clusters, with their cluster ids.</summary>
-    public static string Describe(IReadOnlyList<OtherClusterNode> foreignNodes) =>
+    public static string Describe(IReadOnlyList<ForeignNode> foreignNodes) =>
         string.Join("; ", foreignNodes.GroupBy(node => node.ClusterId, node => node.Address)
             .Select(cluster => $"{string.Join(", ", cluster)} {(cluster.Count() == 1 ? "belongs" : "belong")} to another cluster, {cluster.Key}"));
 
@@ -114,7 +114,7 @@ internal sealed class ClusterView
         Uri[] further = [.. UnqueriedMembers(cluster, responses)];
         StatusResponse[] all = [.. responses, .. (await GetStatusesAsync(client, further, cancellationToken)).Where(response => !IsForeign(response))];
         return new ClusterView(clusterId ?? cluster?.ClusterId, cluster, Merge(cluster, isFromLeader, all, session.HasExplicitEndpoints),
-            [.. initial.Where(IsForeign).Select(response => new OtherClusterNode(response.Endpoint.Authority, response.Status!.ClusterId!))]);
+            [.. initial.Where(IsForeign).Select(response => new ForeignNode(response.Endpoint.Authority, response.Status!.ClusterId!))]);
 
         bool IsForeign(StatusResponse response) => response.Status?.ClusterId is { } id && id != clusterId;
     }
@@ -213,7 +213,7 @@ internal sealed class ClusterView
 }
 
 /// <summary>A node that belongs to a different cluster than the one in the status table.</summary>
-internal sealed record OtherClusterNode(string Address, string ClusterId);
+internal sealed record ForeignNode(string Address, string ClusterId);
 
 /// <summary>One row of the table that <c>kvctl status</c> prints.</summary>
 /// <param name="Name">The member's name; null for an endpoint that did not respond and belongs to no known member.</param>
