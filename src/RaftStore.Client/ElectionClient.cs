@@ -45,7 +45,7 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
         }
     }
 
-    private sealed class Leadership(IRaftStoreClient client, ILockHandle held) : ILeadership, IAbandonableHandle
+    private sealed class Leadership(IRaftStoreClient client, ILockHandle held) : ILeadership, ILeaseBackedHandle
     {
         public Fence Fence => held.Fence;
 
@@ -58,7 +58,7 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
 
         public Task ResignAsync() => DisposeAsync().AsTask();
 
-        public void Abandon() => (held as IAbandonableHandle)?.Abandon();
+        public void Abandon() => (held as ILeaseBackedHandle)?.Abandon();
 
         public ValueTask DisposeAsync() => held.DisposeAsync();
     }

@@ -4,7 +4,7 @@ namespace RaftStore.Client;
 /// lease just before it is handed to the caller. From then on, the client tracks the lease's expiry with its own clock. Before activation, only the server can
 /// declare the lease expired.</summary>
 /// <remarks>Thread-safe. The client starts counting the TTL when it sends a renewal, so its count never starts later than the server's.</remarks>
-internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
+internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
 {
     /// <summary>How long before its expiry a lease is reported lost, as a fraction of the TTL. Reporting the loss early allows for clock drift, and gives the
     /// lease's holder time to stop.</summary>

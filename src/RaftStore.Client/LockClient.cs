@@ -122,7 +122,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         }
     }
 
-    private sealed class HeldLock(Fence fence, HeldLease lease) : ILockHandle, IAbandonableHandle
+    private sealed class HeldLock(Fence fence, HeldLease lease) : ILockHandle, ILeaseBackedHandle
     {
         public Fence Fence => fence;
 

@@ -29,6 +29,25 @@ public sealed class MirrorTests
     }
 
     [Fact]
+    public async Task Promote_MistypedPrefixMatchesNoKey_NeedsForce()
+    {
+        using TestCluster from = await TestCluster.StartAsync(1);
+        using TestCluster to = await TestCluster.StartAsync(1);
+        using ServerProcess mirror = Start("--from", from.Nodes[0].ClientAddress);
+        await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
+
+        using ServerProcess refused = Start("promote");
+        Assert.Equal(3, await refused.ExitCodeAsync());
+        Assert.Contains("the copy has no keys", refused.Output, StringComparison.Ordinal);
+
+        using ServerProcess forced = Start("promote", "--force");
+        Assert.Equal(0, await forced.ExitCodeAsync());
+
+        ServerProcess Start(params string[] arguments) => ServerProcess.StartProgram(
+            [ServerProgram.DotnetPath, ServerProgram.KvctlPath, "mirror", .. arguments, "--endpoints", to.Nodes[0].ClientAddress, "--prefix", "typo/"]);
+    }
+
+    [Fact]
     public async Task Txn_OfAMirrorOnASmallNode_IsLimitedByItsMemory()
     {
         using TestCluster cluster = await TestCluster.StartAsync(1, "--max-memory", "256MiB");

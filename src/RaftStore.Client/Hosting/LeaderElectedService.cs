@@ -163,7 +163,7 @@ internal sealed class LeaderElectedService(
         if (Interlocked.Exchange(ref _active, null) is { } leadership)
         {
             LeaderLog.Abandoned(_log, name);
-            (leadership as IAbandonableHandle)?.Abandon();
+            (leadership as ILeaseBackedHandle)?.Abandon();
         }
 
         _hostGaveUp.Cancel();

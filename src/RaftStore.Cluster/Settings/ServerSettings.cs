@@ -193,7 +193,7 @@ internal sealed record ServerSettings(FlagSet Flags)
         "Requests per second of one client: a user or token, or an address without one. Further requests get 429. 0 means no limit.");
 
     public long ClientBytesPerSecond { get; init; } = Flags.Size("byte-rate-limit", 0, KiB, GiB,
-        "Bytes per second that one client may send and receive. Then its requests get 429.");
+        "Bytes per second that one client may send and receive. Above this rate, its requests get 429.");
 
     public int MaxClientConnections { get; init; } = Flags.Number("client-connection-limit", 0, 1, Million,
         "The maximum number of connections from one address. Further connections are closed at once.");

@@ -53,7 +53,7 @@ public readonly ref struct AuthorizedCommand : ICommand<AuthorizedCommand>
         }
 
         command = new AuthorizedCommand(BinaryPrimitives.ReadInt64LittleEndian(bytes[4..]), bytes[HeaderBytes..]);
-        return WrapperCommandRules.CheckInner(bytes[0], command.Inner);
+        return CommandNesting.CheckInner(bytes[0], command.Inner);
     }
 
     bool ICommand<AuthorizedCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;

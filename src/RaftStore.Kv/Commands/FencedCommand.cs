@@ -63,7 +63,7 @@ public readonly ref struct FencedCommand : ICommand<FencedCommand>
         }
 
         command = new FencedCommand(name, BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]), inner);
-        return WrapperCommandRules.CheckInner(bytes[0], inner) ?? (command.Token > 0 ? null : "a fence has no token");
+        return CommandNesting.CheckInner(bytes[0], inner) ?? (command.Token > 0 ? null : "a fence has no token");
     }
 
     bool ICommand<FencedCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>

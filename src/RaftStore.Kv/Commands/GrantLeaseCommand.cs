@@ -19,7 +19,7 @@ namespace RaftStore.Kv.Commands;
 public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSession = false) : ICommand<GrantLeaseCommand>, IKvCommand
 {
     /// <summary>The number of lease ids set aside for each log entry. An entry's lease ids start at the entry's log index multiplied by this constant, so
-    /// collisions are rare.</summary>
+    /// a new id rarely collides with the id of an existing lease.</summary>
     internal const int IdsPerEntry = 1024;
 
     private const byte SessionFlag = 1;

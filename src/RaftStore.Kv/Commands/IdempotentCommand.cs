@@ -75,7 +75,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         TryRead(bytes, out IdempotentCommand command) && KvCommand.MayBeExpensive(command.Inner);
 
     static string? ICommand<IdempotentCommand>.Read(ReadOnlySpan<byte> bytes, out IdempotentCommand command) =>
-        TryRead(bytes, out command) ? WrapperCommandRules.CheckInner(bytes[0], command.Inner) : "an idempotency key is malformed";
+        TryRead(bytes, out command) ? CommandNesting.CheckInner(bytes[0], command.Inner) : "an idempotency key is malformed";
 
     /// <remarks>Returning a stored result reveals the same data as executing the command, so it needs the same permissions.</remarks>
     bool ICommand<IdempotentCommand>.IsAllowed(AccountPermissions permissions, KvState? state)

@@ -2,7 +2,7 @@ namespace RaftStore.Raft.State;
 
 /// <summary>Computes an upper bound on the staleness of this node's applied state. Each heartbeat echoes a timestamp from this node's own clock. The heartbeat
 /// also says how long ago a quorum last confirmed the leader. The staleness bound is a time on this node's clock: the echoed timestamp minus the time since a
-/// quorum confirmed the leader. Every write that was acknowledged before a heartbeat's staleness bound is covered by that heartbeat's commit index. Clocks of
+/// quorum confirmed the leader. The heartbeat's commit index includes every write that was acknowledged before that time. Clocks of
 /// two machines are never compared.</summary>
 internal sealed class StalenessTracker(long startMs)
 {

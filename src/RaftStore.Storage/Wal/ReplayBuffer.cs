@@ -16,7 +16,7 @@ internal sealed class ReplayBuffer(EntryId snapshot, ReplaySink sink, long piece
     /// <summary>Starts the next segment.</summary>
     internal void BeginSegment(int number, int count) => sink.SegmentStarted(number, count);
 
-    /// <summary>Counts a replayed record's bytes towards the next delivery.</summary>
+    /// <summary>Adds a record's size to the bytes that were buffered since batches were last passed to the sink.</summary>
     internal void Add(ScannedLog log, long recordBytes)
     {
         _waitingBytes += recordBytes;

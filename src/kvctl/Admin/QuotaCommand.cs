@@ -111,7 +111,7 @@ internal static class QuotaCommand
         public byte[] Read(Session session)
         {
             string text = session.Parsed.GetValue(Text)!;
-            return !session.Parsed.GetValue(IsBase64) ? Session.KeyBytes("prefix", text)
+            return !session.Parsed.GetValue(IsBase64) ? session.PrefixBytes(text)
                 : Base64Url.IsValid(text) ? Base64Url.DecodeFromChars(text) : throw new UsageException($"'{text}' is not base64url");
         }
     }

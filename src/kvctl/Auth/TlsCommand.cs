@@ -45,7 +45,7 @@ internal static class TlsCommand
             init,
             CreateIssuing(
                 "client", "The user's name.",
-                "Issues client certificates (NAME.crt) with the CA of kvctl tls init. No node can use them.",
+                "Issues client certificates (NAME.crt), signed by the CA that kvctl tls init created. No node can use them.",
                 (session, ca, directory, name, days) => Issue(session, ca, Path.Combine(directory, name), name, [], days, ClientAuth)),
         };
     }

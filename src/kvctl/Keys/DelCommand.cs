@@ -27,7 +27,7 @@ internal static class DelCommand
             DeleteResult result = (session.Parsed.GetValue(key), session.Parsed.GetValue(prefix)) switch
             {
                 ({ } one, null) => await session.Client.DeleteAsync(Session.KeyBytes("key", one), cancellationToken: cancellationToken),
-                (null, { Length: > 0 } many) => await DeletePrefixAsync(session, Session.KeyBytes("prefix", many), cancellationToken),
+                (null, { Length: > 0 } many) => await DeletePrefixAsync(session, session.PrefixBytes(many), cancellationToken),
                 (null, { }) => throw new UsageException("--prefix is empty; it would delete everything"),
                 _ => throw new UsageException("give either a KEY or --prefix P"),
             };

@@ -35,7 +35,7 @@ internal static class ListCommand
                 throw new UsageException(past < 0 ? $"--revision must be at least 0, not {past}" : $"--limit must be at least 1, not {limitValue}");
             }
 
-            KeyRange range = Range(parsed.GetValue(prefix), parsed.GetValue(prefixOption), parsed.GetValue(start), parsed.GetValue(end));
+            KeyRange range = Range(session, parsed.GetValue(prefix), parsed.GetValue(prefixOption), parsed.GetValue(start), parsed.GetValue(end));
             var options = new ListOptions
             {
                 KeysOnly = parsed.GetValue(keysOnly),
@@ -65,7 +65,7 @@ internal static class ListCommand
         }
     }
 
-    private static KeyRange Range(string? prefix, string? prefixOption, string? start, string? end)
+    private static KeyRange Range(Session session, string? prefix, string? prefixOption, string? start, string? end)
     {
         if ((prefix ?? prefixOption) is not { } common)
         {
@@ -76,7 +76,7 @@ internal static class ListCommand
         }
 
         return (prefix is not null && prefixOption is not null) || start is not null || end is not null
-            ? throw new UsageException("give either a prefix, or --start and --end") : KeyRange.Prefix(Session.KeyBytes("prefix", common));
+            ? throw new UsageException("give either a prefix, or --start and --end") : KeyRange.Prefix(session.PrefixBytes(common));
     }
 
     private static async Task<int> CountAsync(Session session, KeyRange range, long? revision, CancellationToken cancellationToken)

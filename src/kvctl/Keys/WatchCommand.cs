@@ -31,7 +31,7 @@ internal static class WatchCommand
             IAsyncEnumerable<WatchUpdate> updates = (name, common) switch
             {
                 ({ }, null) => session.Client.WatchAsync(Session.KeyBytes("key", name), wanted, cancellationToken),
-                (null, { }) => session.Client.WatchAsync(KeyRange.Prefix(Session.KeyBytes("prefix", common)), wanted, cancellationToken),
+                (null, { }) => session.Client.WatchAsync(KeyRange.Prefix(session.PrefixBytes(common)), wanted, cancellationToken),
                 _ => throw new UsageException("give either a key, or --prefix"),
             };
             if (wanted.FromRevision is { } first)

@@ -24,7 +24,7 @@ internal static class ExportCommand
         { prefix };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            KeyRange range = KeyRange.Prefix(Session.KeyBytes("prefix", session.Parsed.GetValue(prefix)!));
+            KeyRange range = KeyRange.Prefix(session.PrefixBytes(session.Parsed.GetValue(prefix)!));
             long keys = 0;
             long nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
             IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(range, new ListOptions { Consistency = session.Consistency }, cancellationToken);

@@ -41,7 +41,7 @@ internal static class ImportCommand
         {
             if (session.Parsed.GetValue(etcd) is { } addresses)
             {
-                byte[] common = Session.KeyBytes("prefix", session.Parsed.GetValue(prefix)!);
+                byte[] common = session.PrefixBytes(session.Parsed.GetValue(prefix)!);
                 return await EtcdImportCommand.RunAsync(
                     session,
                     new(GlobalOptions.ParseEndpoints("--from-etcd", addresses), common, session.Parsed.GetValue(once), session.Parsed.GetValue(delete)),

@@ -58,6 +58,9 @@ internal sealed class MirrorCommand
 
     private static MirroredPrefix Require(MirroredPrefix? source) => source ?? throw new UsageException("name the source with --from or --from-context");
 
+    private static ValueTask<KeyValue?> FirstKeyAsync(MirrorDestination destination, CancellationToken cancellationToken) =>
+        destination.ListAsync(destination.Range.ToRequest(keysOnly: true), cancellationToken).FirstOrDefaultAsync(cancellationToken);
+
     private static void Print(Session session, MirrorStatus status) => session.Print((session.IsJson ? status.ToJson() : status.ToText()) + "\n");
 
     private static async Task<int> RunAsync(Session session, PrefixMirror mirror, byte[] prefix, string? metricsUrl, CancellationToken cancellationToken)
@@ -168,7 +171,7 @@ internal sealed class MirrorCommand
             HelpName = "DURATION",
             DefaultValueFactory = _ => "1m",
         };
-        var force = new Option<bool>("--force") { Description = "Promote even if the copy is incomplete." };
+        var force = new Option<bool>("--force") { Description = "Promote even if the copy is incomplete or empty." };
         var keep = new Option<bool>("--keep-revision")
         {
             Description = "Do not raise the destination's revision, and keep its history. Clients must then forget the source's revisions and fencing tokens.",
@@ -188,6 +191,11 @@ internal sealed class MirrorCommand
                     result.Examples.ForEach(session.Note);
                     throw new MirrorException($"nothing was promoted: the clusters differ in {TextFormat.Count(different, "key")}", ExitCode.CheckFailed);
                 }
+            }
+
+            if (!checkpoint.IsPromoted && !session.Parsed.GetValue(force) && await FirstKeyAsync(destination, cancellationToken) is null)
+            {
+                throw new MirrorException("nothing was promoted: the copy has no keys. Check --prefix and kvctl mirror status, or add --force");
             }
 
             if (checkpoint.State != MirrorState.Promoted)
@@ -244,11 +252,10 @@ internal sealed class MirrorCommand
         {
             MirrorCheckpoint reset = await destination.UpdateAsync(
                 (current, _) => MirrorCheckpoint.None with { ModRevision = current.ModRevision, Ttls = current.Ttls }, cancellationToken);
-            RangeRequest keys = destination.Range.ToRequest(keysOnly: true);
-            if (await destination.ListAsync(keys, cancellationToken).FirstOrDefaultAsync(cancellationToken) is { } item)
+            if (await FirstKeyAsync(destination, cancellationToken) is { } item)
             {
                 session.Note($"the next mirror replaces or deletes all keys with this prefix in {destination.Store.Name}, such as "
-                    + $"'{TerminalEscaper.Line(item.Key.Span)}'. To undo the reset, run kvctl mirror promote --force --keep-revision");
+                    + $"'{TerminalEscaper.Line(item.Key.Span)}'. To undo this, repeat the command with 'promote --force --keep-revision' for 'reset'");
             }
 
             Print(session, new MirrorStatus(destination.Prefix, reset, NowMs));
@@ -261,7 +268,7 @@ internal sealed class MirrorCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             string text = session.Parsed.GetValue(_prefix) ?? throw new UsageException("give --prefix PREFIX, or --prefix '' for all keys");
-            byte[] prefix = Session.KeyBytes("prefix", text);
+            byte[] prefix = session.PrefixBytes(text);
             if (MirrorKeys.Contains(prefix))
             {
                 throw new UsageException("the keys under __mirror/ are checkpoints, and cannot be mirrored");

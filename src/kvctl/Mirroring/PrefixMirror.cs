@@ -105,7 +105,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             {
                 if (e.Code != StatusCode.Aborted && reported != (e.Message, _checkpoint.ModRevision))
                 {
-                    options.Note($"retrying: {e.Message}");
+                    string advice = e.Code == StatusCode.ResourceExhausted ? " (if a quota is full, raise it; do not delete keys of the copy)" : "";
+                    options.Note($"retrying{advice}: {e.Message}");
                     reported = (e.Message, _checkpoint.ModRevision);
                 }
 

@@ -256,6 +256,7 @@ internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status
     public static string Describe(SnapshotTransfer snapshot) => $"receiving snapshot, {snapshot.HeldBytes * 100 / Math.Max(1, snapshot.Bytes)} %";
 
     /// <summary>How many committed entries the member still lacks; null if the member does not respond.</summary>
-    public long? LagBehind(long commitIndex) =>
-        Status is { Role: not null } status ? Member?.Lag ?? Math.Max(0, commitIndex - status.AppliedIndex) : null;
+    /// <remarks>A new leader reports a match index of 0 until it reaches the member, so the member's own applied index is used instead.</remarks>
+    public long? LagBehind(long commitIndex) => Status is not { Role: not null } status ? null
+        : Member is { MatchIndex: not 0, Lag: { } lag } ? lag : Math.Max(0, commitIndex - status.AppliedIndex);
 }

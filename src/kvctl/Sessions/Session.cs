@@ -112,6 +112,18 @@ internal sealed class Session : IDisposable
 
     public void Dispose() => _client?.Dispose();
 
+    /// <summary>The bytes of a prefix from the command line. Warns about a trailing asterisk, which is a wildcard only in a role's permissions.</summary>
+    /// <inheritdoc cref="KeyBytes" path="/exception"/>
+    public byte[] PrefixBytes(string text)
+    {
+        if (text.EndsWith('*'))
+        {
+            Note($"the * in the prefix '{text}' is an ordinary character, not a wildcard. Did you mean '{text.TrimEnd('*')}'?");
+        }
+
+        return KeyBytes("prefix", text);
+    }
+
     /// <summary>The bytes of a key or prefix from the command line.</summary>
     /// <exception cref="UsageException">The argument is not UTF-8, or longer than any key.</exception>
     public static byte[] KeyBytes(string what, string text)

@@ -19,6 +19,18 @@ public sealed class QuotaCommandTests
         Assert.Contains("above its quota", ran.Error, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("a/*", true)]
+    [InlineData("a/", false)]
+    public async Task Set_PrefixEndsWithAnAsterisk_WarnsThatItIsNoWildcard(string prefix, bool warns)
+    {
+        using ScriptedServer server = new(_ => Reply.Json(200, Quota));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "quota", "set", prefix, "10MiB");
+
+        Assert.Equal((0, warns), (ran.Code, ran.Error.Contains("Did you mean 'a/'?", StringComparison.Ordinal)));
+    }
+
     [Fact]
     public async Task List_Json_IsTheServersObject()
     {

@@ -172,6 +172,24 @@ public sealed class StatusCommandTests
         Assert.DoesNotContain("987654321", members.Text, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(0, 1)]
+    [InlineData(90, 10)]
+    public async Task Status_Lag_ComesFromTheLeaderOnlyOnceItKnowsTheMembersLog(int matchIndex, int lag)
+    {
+        using ScriptedServer two = Node("n2", "follower", leader: null, applied: 99);
+        using ScriptedServer one = new(request => request.Target == "/v1/status"
+            ? Reply.Json(200, """{"id":"1","name":"n1","clusterId":"000000000000000c","role":"leader","term":4,"leader":"n1","commitIndex":100}""")
+            : Reply.Json(200, $$"""
+                {"clusterId":"000000000000000c","leader":"n1","term":4,"commitIndex":100,"members":[{"id":"1","name":"n1","healthy":true},
+                {"id":"2","name":"n2","healthy":false,"matchIndex":{{matchIndex}},"lag":{{100 - matchIndex}},"client":"{{two.Endpoint}}"}]}
+                """));
+
+        Shell.Ran status = await Shell.RunAsync(one, "status", "-o", "json");
+
+        Assert.Equal(lag, JsonDocument.Parse(status.Text).RootElement.GetProperty("members")[1].GetProperty("lag").GetInt32());
+    }
+
     [Fact]
     public async Task Status_EndpointsOfTwoClusters_SaysSoAndExitsWith2()
     {

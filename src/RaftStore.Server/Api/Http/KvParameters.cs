@@ -6,67 +6,67 @@ internal enum KvParameters
 {
     None = 0,
 
-    /// <summary><c>key</c> or <c>key64</c>.</summary>
+    /// <summary>The query parameter <c>key</c> or <c>key64</c>.</summary>
     Key = 1 << 0,
 
-    /// <summary><c>prefix</c> or <c>prefix64</c>.</summary>
+    /// <summary>The query parameter <c>prefix</c> or <c>prefix64</c>.</summary>
     Prefix = 1 << 1,
 
-    /// <summary><c>start</c> or <c>start64</c>.</summary>
+    /// <summary>The query parameter <c>start</c> or <c>start64</c>.</summary>
     Start = 1 << 2,
 
-    /// <summary><c>end</c> or <c>end64</c>.</summary>
+    /// <summary>The query parameter <c>end</c> or <c>end64</c>.</summary>
     End = 1 << 3,
 
-    /// <summary><c>limit</c>.</summary>
+    /// <summary>The query parameter <c>limit</c>.</summary>
     Limit = 1 << 4,
 
-    /// <summary><c>cursor</c>.</summary>
+    /// <summary>The query parameter <c>cursor</c>.</summary>
     Cursor = 1 << 5,
 
-    /// <summary><c>reverse</c>.</summary>
+    /// <summary>The query parameter <c>reverse</c>.</summary>
     Reverse = 1 << 6,
 
-    /// <summary><c>keys_only</c>.</summary>
+    /// <summary>The query parameter <c>keys_only</c>.</summary>
     KeysOnly = 1 << 7,
 
-    /// <summary><c>count_only</c>.</summary>
+    /// <summary>The query parameter <c>count_only</c>.</summary>
     CountOnly = 1 << 8,
 
-    /// <summary><c>encoding</c>.</summary>
+    /// <summary>The query parameter <c>encoding</c>.</summary>
     Encoding = 1 << 9,
 
-    /// <summary><c>consistency</c>.</summary>
+    /// <summary>The query parameter <c>consistency</c>.</summary>
     Consistency = 1 << 10,
 
-    /// <summary><c>prev</c>.</summary>
+    /// <summary>The query parameter <c>prev</c>.</summary>
     Previous = 1 << 12,
 
-    /// <summary><c>min_revision</c>.</summary>
+    /// <summary>The query parameter <c>min_revision</c>.</summary>
     MinRevision = 1 << 14,
 
-    /// <summary><c>max_staleness</c>.</summary>
+    /// <summary>The query parameter <c>max_staleness</c>.</summary>
     MaxStaleness = 1 << 15,
 
     /// <summary>The parameters that control how recent a read must be.</summary>
     Recency = Consistency | MinRevision | MaxStaleness,
 
-    /// <summary><c>revision</c>.</summary>
+    /// <summary>The query parameter <c>revision</c>.</summary>
     Revision = 1 << 16,
 
-    /// <summary><c>from_revision</c>.</summary>
+    /// <summary>The query parameter <c>from_revision</c>.</summary>
     FromRevision = 1 << 17,
 
-    /// <summary><c>filter</c>.</summary>
+    /// <summary>The query parameter <c>filter</c>.</summary>
     Filter = 1 << 18,
 
-    /// <summary><c>progress</c>.</summary>
+    /// <summary>The query parameter <c>progress</c>.</summary>
     Progress = 1 << 19,
 
-    /// <summary><c>ttl</c>.</summary>
+    /// <summary>The query parameter <c>ttl</c>.</summary>
     Ttl = 1 << 20,
 
-    /// <summary><c>lease</c>.</summary>
+    /// <summary>The query parameter <c>lease</c>.</summary>
     Lease = 1 << 21,
 
     /// <summary>Parameters for the bounds of a range.</summary>

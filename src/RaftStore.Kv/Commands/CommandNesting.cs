@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Rules for commands that wrap another command.</summary>
-internal static class WrapperCommandRules
+internal static class CommandNesting
 {
     /// <summary>Checks that clients may send the inner command, and that the outer command may wrap it. Wrappers nest in a fixed order, which limits the
     /// nesting depth.</summary>
