@@ -1,7 +1,7 @@
 using System.IO.Pipelines;
 using System.Net;
 
-// An empty Kestrel endpoint: it accepts PUT and GET of '/', reads the body and answers 200 without content. It shows the most that a server of ours can
+// An empty Kestrel endpoint: it accepts PUT and GET of '/', reads the body and returns 200 without content. It shows the most that a server of ours can
 // reach on a machine, and calibrates the load generator. GET /v1/watch stays open and silent: the least memory that a watch can take.
 int port = args is ["--port", var text] && int.TryParse(text, out int given) ? given : 7480;
 WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());

@@ -36,9 +36,9 @@ internal sealed class RaftStoreNode : IContender
     {
         PosixFileSystem files = new();
         _directory = DataDirectory.Open(files, path);
-        Configuration founders = new(ports.Select((port, i) => new Member(new NodeId((uint)i + 1), $"n{i + 1}", $"127.0.0.1:{port}", "")));
-        Member member = founders.Find(new NodeId((uint)place + 1))!;
-        NodeIdentity identity = new(new ClusterId(42), member.Id, member.Name, BootstrapPhase.Formed, founders);
+        Configuration initialMembers = new(ports.Select((port, i) => new Member(new NodeId((uint)i + 1), $"n{i + 1}", $"127.0.0.1:{port}", "")));
+        Member member = initialMembers.Find(new NodeId((uint)place + 1))!;
+        NodeIdentity identity = new(new ClusterId(42), member.Id, member.Name, BootstrapPhase.Formed, initialMembers);
         if (_directory.Identity is null)
         {
             _directory.WriteIdentity(identity);
@@ -49,12 +49,12 @@ internal sealed class RaftStoreNode : IContender
         PeerIdentity self = new(identity.Cluster, member.Id, member.Name, "", member.PeerAddress);
         PeerLimits limits = new() { SilenceTimeoutMs = 6000 };
         PeerSockets sockets = new(new PeerCounterCollector());
-        _transport = new PeerTransport(self, () => founders, other => [other.PeerAddress], limits, sockets, NullLogger.Instance);
+        _transport = new PeerTransport(self, () => initialMembers, other => [other.PeerAddress], limits, sockets, NullLogger.Instance);
         NodeOptions options = new() { Cluster = identity.Cluster, Raft = new RaftOptions { Id = member.Id, Seed = (ulong)Random.Shared.NextInt64() } };
         _replica = new Replica(options, recovered.Start, _transport);
         _runtime = new NodeRuntime(_replica, recovered.Start.Log, Fail);
-        PeerInfo sighting = new() { Name = member.Name, Stage = NodeStage.Formed, Incarnation = 1, PeerAddress = member.PeerAddress };
-        _reception = new PeerAcceptor(self, (_, _) => sighting, limits, sockets, NullLogger.Instance);
+        PeerInfo peerInfo = new() { Name = member.Name, Stage = NodeStage.Formed, Incarnation = 1, PeerAddress = member.PeerAddress };
+        _reception = new PeerAcceptor(self, (_, _) => peerInfo, limits, sockets, NullLogger.Instance);
         _listener = new PeerListener(member.PeerAddress, _reception, limits, sockets, NullLogger.Instance, Fail);
     }
 

@@ -42,7 +42,7 @@ internal sealed class ClientComparison(int rounds, TimeSpan roundTime)
             (raftStore, _ => ours.PutAsync(AnyKey(), Value)), (etcd, _ => theirs.PutAsync(AnyKey(), Value)));
         await CompareAsync($"get, {Callers} callers", Callers,
             (raftStore, async _ => Check(await ours.GetStringAsync(AnyKey()))), (etcd, async _ => Check(await theirs.GetValAsync(AnyKey()))));
-        await CompareAsync($"lock hand-over, {Contenders} contenders", Contenders,
+        await CompareAsync($"lock handoff, {Contenders} contenders", Contenders,
             (raftStore, _ => LockAsync(ours)), (etcd, caller => LockAsync(theirs, leases[caller].ID)));
     }
 

@@ -24,7 +24,7 @@ public static class SeedBatchRunner
         ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(count, (ulong)long.MaxValue - first);
         Stopwatch watch = Stopwatch.StartNew();
         Lock gate = new();
-        SortedDictionary<string, long> sightings = new(StringComparer.Ordinal);
+        SortedDictionary<string, long> hits = new(StringComparer.Ordinal);
         SortedSet<ulong> failed = [];
         ulong done = 0;
         long virtualMs = 0;
@@ -39,7 +39,7 @@ public static class SeedBatchRunner
                 virtualMs += result.VirtualMs;
                 foreach ((string name, long times) in result.CoverageHits)
                 {
-                    sightings[name] = sightings.GetValueOrDefault(name) + times;
+                    hits[name] = hits.GetValueOrDefault(name) + times;
                 }
 
                 if (result.Failure is not null)
@@ -55,7 +55,7 @@ public static class SeedBatchRunner
             }
         });
 
-        foreach ((string name, long times) in sightings)
+        foreach ((string name, long times) in hits)
         {
             output.WriteLine($"{times,10}  {name}");
         }
@@ -65,10 +65,10 @@ public static class SeedBatchRunner
             output.WriteLine($"replay: {replay} {seed}");
         }
 
-        string[] missing = count < CoveragePoints.MinSeeds ? [] : [.. CoveragePoints.Expected.Where(situation => !sightings.ContainsKey(situation))];
-        foreach (string situation in missing)
+        string[] missing = count < CoveragePoints.MinSeeds ? [] : [.. CoveragePoints.Expected.Where(coveragePoint => !hits.ContainsKey(coveragePoint))];
+        foreach (string coveragePoint in missing)
         {
-            output.WriteLine($"never occurred, although a fault exists to cause it: {situation}");
+            output.WriteLine($"never occurred, although a fault exists to cause it: {coveragePoint}");
         }
 
         output.WriteLine(failed.Count == 0

@@ -54,9 +54,9 @@ public static class Simulator
 
     private static string Describe(SimulatedWorld world, string broken, Exception exception)
     {
-        string story = string.Join(Environment.NewLine, world.Trace.LastLines);
+        string trace = string.Join(Environment.NewLine, world.Trace.LastLines);
         Exception? origin = exception is SimulationFailureException ? exception.InnerException : exception;
         string cause = origin is null ? string.Empty : $"{Environment.NewLine}{origin}";
-        return $"seed {world.Seed}, {broken}{Environment.NewLine}{world.Profile}{Environment.NewLine}{story}{cause}";
+        return $"seed {world.Seed}, {broken}{Environment.NewLine}{world.Profile}{Environment.NewLine}{trace}{cause}";
     }
 }

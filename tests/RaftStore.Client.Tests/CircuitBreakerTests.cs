@@ -86,8 +86,8 @@ public sealed class CircuitBreakerTests
     public async Task Get_SeedDies_UsesOnlyAdvertisedAddressesOfItsCluster()
     {
         using ScriptedServer member = new(_ => Reply.Value("member", 1)) { Probe = Reply.Empty(200, "RaftStore-Cluster: c1") };
-        using ScriptedServer stranger = new(_ => Reply.Value("stranger", 1)) { Probe = Reply.Empty(200, "RaftStore-Cluster: other") };
-        Uri[] advertised = [ScriptedServer.RefusingEndpoint(), stranger.Endpoint, member.Endpoint];
+        using ScriptedServer nonMember = new(_ => Reply.Value("stranger", 1)) { Probe = Reply.Empty(200, "RaftStore-Cluster: other") };
+        Uri[] advertised = [ScriptedServer.RefusingEndpoint(), nonMember.Endpoint, member.Endpoint];
         string members = string.Join(',', advertised.Select((address, id) => $$"""{"id":"{{id}}","name":"n{{id}}","client":"{{address}}"}"""));
         using ScriptedServer seed = new(_ => Reply.Value("seed", 1)) { Cluster = $$"""{"clusterId":"c1","leader":"n2","members":[{{members}}]}""" };
         await using RaftStoreClient client = Clients.Default([seed.Endpoint], options => options.DiscoverMembers = true);
@@ -97,6 +97,6 @@ public sealed class CircuitBreakerTests
         seed.Dispose();
 
         await Eventually.HoldsAsync("the seed is left", async () => await client.GetStringAsync("k") == "member");
-        Assert.Empty(stranger.Requests);
+        Assert.Empty(nonMember.Requests);
     }
 }

@@ -67,7 +67,7 @@ public sealed class ClusterIdGuardTests
     public async Task StaleGet_LoneSurvivorKnowsNoOtherAddress_Succeeds()
     {
         ScriptedServer? node = null;
-        using ScriptedServer survivor = node = new ScriptedServer(request => Answer(request, "aa", "", "", node!.Endpoint.ToString()));
+        using ScriptedServer survivor = node = new ScriptedServer(request => Respond(request, "aa", "", "", node!.Endpoint.ToString()));
         using RaftStoreClient client = New(ScriptedServer.RefusingEndpoint(), ScriptedServer.RefusingEndpoint(), survivor.Endpoint);
 
         Assert.NotNull((await client.ReadAsync("there", new ReadOptions { Consistency = ReadConsistency.Stale })).Entry);
@@ -84,7 +84,7 @@ public sealed class ClusterIdGuardTests
             ? Reply.Json(200, $$"""
                 {"clusterId":"bb","leader":"{{leader}}","members":[{"id":"1","name":"n1","client":"{{node!.Endpoint}}"},{"id":"2","name":"n2","client":""}]}
                 """, "RaftStore-Cluster: bb")
-            : Answer(request, "bb"));
+            : Respond(request, "bb"));
         using var client = Clients.Plain(new RaftStoreClientOptions
         {
             Endpoints = [ScriptedServer.RefusingEndpoint(), other.Endpoint],
@@ -103,7 +103,7 @@ public sealed class ClusterIdGuardTests
     public async Task Put_DeadNodesAddressUnknown_IsSent()
     {
         ScriptedServer[] nodes = new ScriptedServer[2];
-        Reply Serve(ScriptedRequest request) => Answer(request, "aa", "", nodes[0].Endpoint.ToString(), nodes[1].Endpoint.ToString());
+        Reply Serve(ScriptedRequest request) => Respond(request, "aa", "", nodes[0].Endpoint.ToString(), nodes[1].Endpoint.ToString());
         using ScriptedServer one = nodes[0] = new ScriptedServer(Serve);
         using ScriptedServer two = nodes[1] = new ScriptedServer(Serve);
         using RaftStoreClient client = New(
@@ -119,13 +119,13 @@ public sealed class ClusterIdGuardTests
         int asked = 0;
         ScriptedServer? first = null;
         using ScriptedServer slow = new(request => request.Target == "/v1/status" && Interlocked.Increment(ref asked) == 1
-            ? Reply.Close : Answer(request, "aa", "http://127.0.0.1:1", first!.Endpoint.ToString()));
+            ? Reply.Close : Respond(request, "aa", "http://127.0.0.1:1", first!.Endpoint.ToString()));
         using ScriptedServer restarted = first = new ScriptedServer(request => request.Target == "/v1/cluster"
             ? Reply.Json(200, $$"""
                 {"clusterId":"aa","leader":"n3","members":[{"id":"1","name":"n1","client":"{{first!.Endpoint}}"},{"id":"2","name":"n2","client":""},
                 {"id":"3","name":"n3","client":""}]}
                 """, "RaftStore-Cluster: aa")
-            : Answer(request, "aa"));
+            : Respond(request, "aa"));
         using RaftStoreClient client = New(restarted.Endpoint, ScriptedServer.RefusingEndpoint(), slow.Endpoint);
 
         Assert.NotNull((await client.ReadAsync("there")).Entry);
@@ -134,7 +134,7 @@ public sealed class ClusterIdGuardTests
     [Fact]
     public async Task Put_MembersBehindAProxy_IsSent()
     {
-        using var mapped = new ScriptedServer(request => Answer(request, "aa", "http://n1:7400", "http://n2:7400"));
+        using var mapped = new ScriptedServer(request => Respond(request, "aa", "http://n1:7400", "http://n2:7400"));
         using RaftStoreClient client = New(ScriptedServer.RefusingEndpoint(), mapped.Endpoint);
 
         Assert.True((await client.PutAsync("k", "v")).Applied);
@@ -157,7 +157,7 @@ public sealed class ClusterIdGuardTests
     public async Task Put_AddressReusedByAnotherCluster_IsRefused()
     {
         string cluster = "aa";
-        using var server = new ScriptedServer(request => Answer(request, cluster));
+        using var server = new ScriptedServer(request => Respond(request, cluster));
         using RaftStoreClient client = New(server.Endpoint);
         Assert.True((await client.PutAsync("k", "v")).Applied);
 
@@ -243,13 +243,13 @@ public sealed class ClusterIdGuardTests
     private static ScriptedServer Node(string cluster, params Uri[] others)
     {
         ScriptedServer? node = null;
-        node = new ScriptedServer(request => Answer(request, cluster, [node!.Endpoint.ToString(), .. others.Select(other => other.ToString())]));
+        node = new ScriptedServer(request => Respond(request, cluster, [node!.Endpoint.ToString(), .. others.Select(other => other.ToString())]));
         return node;
     }
 
     private static int Puts(ScriptedServer node) => node.Requests.Count(request => request.Method == "PUT");
 
-    private static Reply Answer(ScriptedRequest request, string cluster, params string[] members)
+    private static Reply Respond(ScriptedRequest request, string cluster, params string[] members)
     {
         string header = $"RaftStore-Cluster: {cluster}";
         if (request.Headers.TryGetValue("RaftStore-Cluster", out string? meant) && meant != cluster)

@@ -16,7 +16,7 @@ public sealed class IdempotentWriteTests
             1 => Reply.Problem(504, "timeout", outcome: "unknown"),
             _ => Reply.Json(200, """{"revision":5,"version":1}"""),
         });
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         PutResult put = await client.PutAsync("a", "1", Options);
 

@@ -15,7 +15,7 @@ public sealed class LeaderTrackingTests
     {
         using var follower = new ScriptedServer(_ => Reply.Json(200, Written, "RaftStore-Node: n1", "RaftStore-Leader: n2", "RaftStore-Term: 4"));
         using var leader = new ScriptedServer(_ => Reply.Json(200, Written, "RaftStore-Node: n2", "RaftStore-Leader: n2", "RaftStore-Term: 4"));
-        using RaftStoreClient client = Clients.Patient(follower.Endpoint, leader.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(follower.Endpoint, leader.Endpoint);
 
         await client.PutAsync("k", "1");
         await ReadStaleAsync(client, times: 2);
@@ -34,7 +34,7 @@ public sealed class LeaderTrackingTests
             _ => Reply.Problem(503, "no-leader", "not-applied", "RaftStore-Node: n1", "RaftStore-Leader: n3", "RaftStore-Term: 4"));
         using var second = new ScriptedServer(_ => Reply.Json(200, Written, "RaftStore-Node: n2"));
         using var third = new ScriptedServer(_ => Reply.Json(200, Written, "RaftStore-Node: n3"));
-        using RaftStoreClient client = Clients.Patient(first.Endpoint, second.Endpoint, third.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(first.Endpoint, second.Endpoint, third.Endpoint);
         await ReadStaleAsync(client, times: 3, ignoreFailures: true);
         int secondBefore = second.Requests.Count;
         int thirdBefore = third.Requests.Count;
@@ -55,7 +55,7 @@ public sealed class LeaderTrackingTests
         using var three = new ScriptedServer((_, before) => before < 2
             ? Reply.Problem(503, "no-leader", "not-applied", "RaftStore-Node: n3", "RaftStore-Leader: n1", "RaftStore-Term: 4")
             : Reply.Json(200, Written, "RaftStore-Node: n3"));
-        using RaftStoreClient client = Clients.Patient(one.Endpoint, two.Endpoint, three.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(one.Endpoint, two.Endpoint, three.Endpoint);
 
         Assert.True((await client.PutAsync("k", "v")).Applied);
 
@@ -71,7 +71,7 @@ public sealed class LeaderTrackingTests
         var two = new ScriptedServer(
             _ => new Reply(Reply.Json(200, Written, "RaftStore-Node: n2", "RaftStore-Leader: n2", "RaftStore-Term: 4", "Connection: close").Bytes,
             ThenClose: true));
-        using RaftStoreClient client = Clients.Patient(two.Endpoint, one.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(two.Endpoint, one.Endpoint);
         await client.PutAsync("k", "1");
         two.Dispose();
 

@@ -4,7 +4,7 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Client.Tests;
 
-/// <summary>What each call sends, and how it reads the answer.</summary>
+/// <summary>What each call sends, and how it reads the response.</summary>
 public sealed class RaftStoreClientTests
 {
     [Fact]
@@ -12,7 +12,7 @@ public sealed class RaftStoreClientTests
     {
         using var server = new ScriptedServer(_ => Reply.Json(
             200, """{"revision":7,"version":3,"prev":{"key":"aw==","value":"b2xk","createRevision":1,"modRevision":5,"version":2}}"""));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         PutResult result = await client.PutAsync("k", "new", new PutOptions { Condition = WriteCondition.IfRevision(5), WithPrevious = true });
 
@@ -28,7 +28,7 @@ public sealed class RaftStoreClientTests
     public async Task Put_NoPreviousValue_IsNull()
     {
         using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":7,"version":1,"prev":null}"""));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         Assert.Null((await client.PutAsync("k", "v", new PutOptions { WithPrevious = true })).Previous);
     }
@@ -40,7 +40,7 @@ public sealed class RaftStoreClientTests
     public async Task Put_Condition_IsTheHttpHeader(string which, string header, string value)
     {
         using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":7,"version":1}"""));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
         WriteCondition condition = which switch
         {
             "absent" => WriteCondition.IfAbsent,
@@ -57,7 +57,7 @@ public sealed class RaftStoreClientTests
     public async Task Put_ConditionFails_IsAResultWithTheCurrentRevision()
     {
         using var server = new ScriptedServer(_ => Reply.Problem(412, "condition-failed", "not-applied", "ETag: \"12\"", "RaftStore-Revision: 20"));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         PutResult result = await client.PutAsync("k", "v", new PutOptions { Condition = WriteCondition.IfRevision(5) });
 
@@ -68,7 +68,7 @@ public sealed class RaftStoreClientTests
     public async Task Delete_ConditionFails_IsAResult()
     {
         using var server = new ScriptedServer(_ => Reply.Problem(412, "condition-failed", "not-applied"));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         DeleteResult result = await client.DeleteAsync("k", new DeleteOptions { Condition = WriteCondition.IfExists });
 
@@ -80,7 +80,7 @@ public sealed class RaftStoreClientTests
     {
         using var server = new ScriptedServer(
             (_, before) => Reply.Json(200, before == 0 ? """{"revision":7,"deleted":0}""" : """{"revision":8,"deleted":1234}"""));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         Assert.Equal(0, (await client.DeleteAsync("k")).Deleted);
         Assert.Equal(1234, (await client.DeleteRangeAsync(KeyRange.Prefix("users/"))).Deleted);
@@ -92,7 +92,7 @@ public sealed class RaftStoreClientTests
     [Fact]
     public async Task DeleteRange_OfEverything_IsRefusedHere()
     {
-        using RaftStoreClient client = Clients.Patient(ScriptedServer.RefusingEndpoint());
+        using RaftStoreClient client = Clients.WithLongTimeouts(ScriptedServer.RefusingEndpoint());
 
         await Assert.ThrowsAsync<ArgumentException>(() => client.DeleteRangeAsync(KeyRange.Prefix("")));
     }
@@ -101,7 +101,7 @@ public sealed class RaftStoreClientTests
     public async Task Get_Stale_SaysRevisionAndStaleness()
     {
         using var server = new ScriptedServer(_ => Reply.Value("v", 3, "RaftStore-Staleness-Ms: 120", "RaftStore-Node: n2"));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         GetResult result = await client.ReadAsync("k", new ReadOptions { Consistency = ReadConsistency.Stale });
 
@@ -114,7 +114,7 @@ public sealed class RaftStoreClientTests
     public async Task Get_StalenessLimits_AreInTheRequest()
     {
         using var server = new ScriptedServer(_ => Reply.Value("v", 3));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         await client.ReadAsync("k"u8.ToArray(), new ReadOptions { MinRevision = 12 });
         await client.ReadAsync("k"u8.ToArray(), new ReadOptions { Consistency = ReadConsistency.Stale, MaxStaleness = TimeSpan.FromSeconds(2) });
@@ -127,7 +127,7 @@ public sealed class RaftStoreClientTests
     public async Task Get_KeyThatNeedsKey64_KeepsTheTargetAsWritten()
     {
         using var server = new ScriptedServer(_ => Reply.Value("v", 3));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         await client.ReadAsync("a/../b", new ReadOptions { Consistency = ReadConsistency.Stale });
         await client.ReadAsync("a%2Fb");
@@ -144,7 +144,7 @@ public sealed class RaftStoreClientTests
             1 => """{"revision":9,"count":0,"more":true,"cursor":"d","items":[]}""",
             _ => """{"revision":9,"count":1,"more":false,"items":[{"key":"Yw==","value":"","createRevision":4,"modRevision":4,"version":1}]}""",
         }));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         var items = new List<StoreEntry>();
         string? cursor = null;
@@ -173,7 +173,7 @@ public sealed class RaftStoreClientTests
     public async Task List_InvalidPage_IsAFailure(string page)
     {
         using var server = new ScriptedServer(_ => Reply.Json(200, page));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         await Clients.FailsAsync(() => client.ListPageAsync(KeyRange.All));
     }
@@ -182,7 +182,7 @@ public sealed class RaftStoreClientTests
     public async Task Count_OfARange_IsTheTotal()
     {
         using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":9,"count":123456,"more":false}"""));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         Assert.Equal(123456, await client.CountAsync(KeyRange.Between("a", "b"), new ListOptions { Consistency = ReadConsistency.Stale }));
         Assert.Equal("/v1/kv?start=a&end=b&count_only=true&consistency=stale", server.Requests[0].Target);
@@ -198,7 +198,7 @@ public sealed class RaftStoreClientTests
              "members":[{"id":"1","name":"n1","role":"voter","peer":"127.0.0.1:7501","client":"http://127.0.0.1:7401","matchIndex":17,"appliedIndex":16,"lag":1,"healthy":true,"lastContactMs":12},
                         {"id":"2","name":"n2","role":"learner","client":null}]}
             """));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         ClusterStatus cluster = await client.Maintenance.ClusterAsync();
 
@@ -226,11 +226,11 @@ public sealed class RaftStoreClientTests
     public async Task Calls_ManyAtOnce_ShareTheClient()
     {
         using var server = new ScriptedServer(request => Reply.Value(request.Target, 3));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
-        string[] answers = await Task.WhenAll(Enumerable.Range(0, 50).Select(async i =>
+        string[] responses = await Task.WhenAll(Enumerable.Range(0, 50).Select(async i =>
             Encoding.UTF8.GetString((await client.ReadAsync($"k{i}")).Entry!.Value.Span)));
 
-        Assert.Equal(Enumerable.Range(0, 50).Select(i => $"/v1/kv/k{i}"), answers);
+        Assert.Equal(Enumerable.Range(0, 50).Select(i => $"/v1/kv/k{i}"), responses);
     }
 }

@@ -17,7 +17,7 @@ public sealed class ReadRetryTests
     {
         using var broken = new ScriptedServer(_ => Reply.Problem(status, "x", null));
         using var server = new ScriptedServer(_ => Reply.Value("hello", 3));
-        using RaftStoreClient client = Clients.Patient(broken.Endpoint, server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(broken.Endpoint, server.Endpoint);
 
         GetResult result = await client.ReadAsync("k");
 
@@ -34,7 +34,7 @@ public sealed class ReadRetryTests
         {
             int length = cut;
             using var broken = new ScriptedServer(_ => whole.CutAt(length));
-            using RaftStoreClient client = Clients.Patient(broken.Endpoint, server.Endpoint);
+            using RaftStoreClient client = Clients.WithLongTimeouts(broken.Endpoint, server.Endpoint);
 
             GetResult result = await client.ReadAsync("k");
 
@@ -97,7 +97,7 @@ public sealed class ReadRetryTests
     public async Task Get_FinalRefusal_IsNotRetried(int status)
     {
         using var server = new ScriptedServer(_ => Reply.Problem(status, "x", "not-applied"));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
@@ -109,7 +109,7 @@ public sealed class ReadRetryTests
     public async Task Get_MissingKey_IsNullWithTheStoresRevision()
     {
         using var server = new ScriptedServer(_ => Reply.NotFound("RaftStore-Node: n1"));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         GetResult result = await client.ReadAsync("k");
 
@@ -120,7 +120,7 @@ public sealed class ReadRetryTests
     public async Task Get_NotFoundFromSomethingElse_IsAFailure()
     {
         using var server = new ScriptedServer(_ => Reply.Empty(404));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
@@ -131,7 +131,7 @@ public sealed class ReadRetryTests
     public async Task Get_SuccessFromSomethingElse_IsAFailure()
     {
         using var server = new ScriptedServer(_ => Reply.Json(200, "<html>"));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
@@ -166,7 +166,7 @@ public sealed class ReadRetryTests
             waited = now - firstAt.Value;
             return before == 0 ? Reply.Problem(429, "rate", null, "Retry-After: 1") : Reply.Value("v", 3);
         });
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         await client.ReadAsync("k");
 
@@ -177,7 +177,7 @@ public sealed class ReadRetryTests
     public async Task Status_OneNode_AsksNoOther()
     {
         using var server = new ScriptedServer(_ => Reply.Json(200, """{"id":"1","name":"n1"}"""));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         NodeStatus status = await client.Maintenance.StatusAsync(server.Endpoint);
         RaftStoreException failure = await Clients.FailsAsync(() => client.Maintenance.StatusAsync(ScriptedServer.RefusingEndpoint()));

@@ -3,14 +3,14 @@ using RaftStore.Client.Tests.Fakes;
 
 namespace RaftStore.Client.Tests;
 
-/// <summary>The JSON of transactions and of their answers.</summary>
+/// <summary>The JSON of transactions and of their responses.</summary>
 public sealed class TransactionTests
 {
     [Fact]
     public async Task Transact_EveryKindOfComparisonAndOperation_SendsItsJson()
     {
         using var server = new ScriptedServer(_ => Reply.Json(200, """{"succeeded":true,"revision":9,"responses":[]}"""));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         await client.Txn()
             .If("k", TxnCompareTarget.ModRevision, TxnOperator.Less, 5).IfValue("k", "v", TxnOperator.NotEqual).IfAbsent("k")
@@ -38,7 +38,7 @@ public sealed class TransactionTests
             {"delete":{"deleted":1,"prev":[ITEM]}},{"get":{"items":[ITEM],"more":true}},
             {"txn":{"succeeded":true,"revision":9,"responses":[{"get":{"items":[]}}]}}]}
             """.Replace("ITEM", Item, StringComparison.Ordinal)));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         TxnResult result = await client.Txn().CommitAsync();
 
@@ -58,7 +58,7 @@ public sealed class TransactionTests
     {
         using var server = new ScriptedServer((_, before) => before == 0 ? Reply.Close
             : Reply.Json(200, """{"succeeded":true,"revision":9,"responses":[]}"""));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
         TxnBuilder transaction = client.Txn().Nested(nested => _ = onlyReads ? nested.Get("k") : nested.Put("k", "v"));
 
         Task<TxnResult> call = transaction.CommitAsync();

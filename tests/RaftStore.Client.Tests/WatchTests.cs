@@ -19,7 +19,7 @@ public sealed class WatchTests
             1 => "event: progress\nid: 9\ndata: {\"revision\":9}\n\n",
             _ => Change(12, "c"),
         })));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
         List<string> seen = [];
 
         await foreach (WatchUpdate update in client.WatchAsync(KeyRange.Prefix("k"), new() { WithPrevious = true, Only = KeyChangeKind.Put, FromRevision = 5 }))
@@ -43,7 +43,7 @@ public sealed class WatchTests
     {
         using var restarted = new ScriptedServer((_, before) => Reply.Binary(Encoding.UTF8.GetBytes(before == 0 ? Begin : Change(5, "a"))));
         using var cutOff = new ScriptedServer(_ => Reply.Binary(Encoding.UTF8.GetBytes(Begin)));
-        using RaftStoreClient client = Clients.Patient(restarted.Endpoint, cutOff.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(restarted.Endpoint, cutOff.Endpoint);
 
         Assert.Equal(5, (await client.WatchAsync("k", FromStart).FirstAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1))).Revision);
     }
@@ -54,7 +54,7 @@ public sealed class WatchTests
     public async Task Watch_HistoryGone_Fails(string name)
     {
         using var server = new ScriptedServer(_ => Reply.Binary(Encoding.UTF8.GetBytes($"{Begin}event: {name}\ndata: {{\"resume\":77}}\n\n")));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => CountAsync(client.WatchAsync("k", FromStart)));
 
@@ -66,7 +66,7 @@ public sealed class WatchTests
     public async Task Watch_RefusedAtTheBeginning_Fails()
     {
         using var server = new ScriptedServer(_ => Reply.Problem(410, "compacted", outcome: null));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => CountAsync(client.WatchAsync("k", new WatchOptions { FromRevision = 2 })));
 

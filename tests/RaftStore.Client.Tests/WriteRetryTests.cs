@@ -18,7 +18,7 @@ public sealed class WriteRetryTests
     {
         using var server = new ScriptedServer(_ => Reply.Close);
         using var other = new ScriptedServer(_ => Reply.Json(200, Written));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint, other.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint, other.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => RunAsync(client, write));
 
@@ -35,7 +35,7 @@ public sealed class WriteRetryTests
     {
         // When a reused connection ends like this, HTTP libraries resend a request without content by themselves.
         using var server = new ScriptedServer((_, before) => before == 0 ? Reply.Value("v", 3) : Reply.Close);
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
         await client.ReadAsync("k");
 
         RaftStoreException failure = await Clients.FailsAsync(() => RunAsync(client, write));
@@ -53,7 +53,7 @@ public sealed class WriteRetryTests
         {
             int length = cut;
             using var server = new ScriptedServer(_ => whole.CutAt(length));
-            using RaftStoreClient client = Clients.Patient(server.Endpoint);
+            using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
             RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
@@ -88,7 +88,7 @@ public sealed class WriteRetryTests
     [MemberData(nameof(Writes))]
     public async Task Write_ConnectionRefusedEverywhere_IsNotApplied(string write)
     {
-        using RaftStoreClient client = Clients.Patient(ScriptedServer.RefusingEndpoint(), ScriptedServer.RefusingEndpoint());
+        using RaftStoreClient client = Clients.WithLongTimeouts(ScriptedServer.RefusingEndpoint(), ScriptedServer.RefusingEndpoint());
 
         RaftStoreException failure = await Clients.FailsAsync(() => RunAsync(client, write));
 
@@ -103,7 +103,7 @@ public sealed class WriteRetryTests
     public async Task Write_FirstEndpointRefuses_GoesToTheNext(string write)
     {
         using var server = new ScriptedServer(request => Reply.Json(200, request.Method == "PUT" ? Written : Deleted));
-        using RaftStoreClient client = Clients.Patient(ScriptedServer.RefusingEndpoint(), server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(ScriptedServer.RefusingEndpoint(), server.Endpoint);
 
         await RunAsync(client, write);
 
@@ -155,7 +155,7 @@ public sealed class WriteRetryTests
     {
         using var refusing = new ScriptedServer(_ => Reply.Problem(status, "no-leader", "not-applied"));
         using var server = new ScriptedServer(_ => Reply.Json(200, Written));
-        using RaftStoreClient client = Clients.Patient(refusing.Endpoint, server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(refusing.Endpoint, server.Endpoint);
 
         PutResult result = await client.PutAsync("k", "v");
 
@@ -221,7 +221,7 @@ public sealed class WriteRetryTests
     {
         using var server = new ScriptedServer(_ => Reply.Problem(status, "x", outcome));
         using var other = new ScriptedServer(_ => Reply.Json(200, Written));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint, other.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint, other.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
@@ -240,7 +240,7 @@ public sealed class WriteRetryTests
     {
         using var other = new ScriptedServer(_ => Reply.Json(200, Written));
         using var server = new ScriptedServer(_ => Reply.Empty(status, $"Location: {other.Endpoint}v1/kv/k"));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
@@ -256,7 +256,7 @@ public sealed class WriteRetryTests
     public async Task Put_SuccessWithUnreadableBody_IsUnknown(string body)
     {
         using var server = new ScriptedServer(_ => Reply.Json(200, body));
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
@@ -273,7 +273,7 @@ public sealed class WriteRetryTests
             cancellation.Cancel();
             return Reply.Silence;
         });
-        using RaftStoreClient client = Clients.Patient(server.Endpoint);
+        using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => client.PutAsync("k", "v", cancellationToken: cancellation.Token));
     }

@@ -111,7 +111,7 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
         }
         catch (SocketException)
         {
-            // The node closed the connection before everything was sent, which is a good enough answer.
+            // The node closed the connection before everything was sent, which is a good enough response.
         }
     }
 
@@ -124,11 +124,11 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
             $"PUT /v1/kv/big HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nContent-Length: {body.Length}\r\n\r\n");
         await socket.SendAsync(Encoding.ASCII.GetBytes(head));
         byte[] response = new byte[4096];
-        Task<int> answered = socket.ReceiveAsync(response);
+        Task<int> receiving = socket.ReceiveAsync(response);
         long sent = 0;
         try
         {
-            while (sent < body.Length && !answered.IsCompleted)
+            while (sent < body.Length && !receiving.IsCompleted)
             {
                 sent += await socket.SendAsync(body.AsMemory((int)sent, Math.Min(64 << 10, body.Length - (int)sent)));
             }
@@ -138,7 +138,7 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
             // The node stopped listening; its response has been received or is on its way.
         }
 
-        string text = Encoding.ASCII.GetString(response, 0, await answered);
+        string text = Encoding.ASCII.GetString(response, 0, await receiving);
         return (text.Split('\r')[0], sent);
     }
 

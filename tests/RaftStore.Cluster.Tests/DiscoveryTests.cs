@@ -16,7 +16,7 @@ public sealed class DiscoveryTests
         int port = Ports.Next();
         DiscoveringNode[] nodes = [.. Enumerable.Range(1, 4).Select(number => new DiscoveringNode(cluster, $"n{number}", host: number, port, dns, expect: 3))];
 
-        // Two of three: no cluster is founded, and the log names the missing node.
+        // Two of three: no cluster is bootstrapped, and the log names the missing node.
         dns.Show(Name, nodes[0].Host, nodes[1].Host);
         nodes[0].Start();
         nodes[1].Start();

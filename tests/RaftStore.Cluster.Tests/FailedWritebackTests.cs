@@ -41,7 +41,7 @@ public sealed class FailedWritebackTests
         Assert.Equal(4, await node.Process.ExitCodeAsync());
         Assert.Contains("fdatasync", node.Process.Output.TrimEnd().Split('\n')[^1], StringComparison.Ordinal);
 
-        disk.MakeRoom();
+        disk.FreeSpace();
         if (dropsCache)
         {
             disk.MountAnew();

@@ -54,7 +54,7 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         await UntilAsync(async () => await RunAsync("kvctl", "put", "greeting", "lossy") is { Code: 0 }, "writes continue although one packet in ten is lost");
         await ExpectAsync(0, "heal");
 
-        // A frozen node accepts connections but answers nothing, and a write without a response is not repeated, so ask another node.
+        // A frozen node accepts connections but never responds, and a write without a response is not repeated, so ask another node.
         string leader = LeaderIn(await ExpectAsync(0, "kvctl", "status", "-o", "json"));
         string other = leader == "n1" ? "http://10.213.0.2:7400" : "http://10.213.0.1:7400";
         await ExpectAsync(0, "pause", leader);

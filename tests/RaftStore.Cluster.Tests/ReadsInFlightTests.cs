@@ -22,17 +22,17 @@ public sealed class ReadsInFlightTests
             await cluster.AllReadyAsync();
             TestNode stopped = await cluster.LeaderAsync();
             await WriteAsync(cluster, stopped, history, string.Create(CultureInfo.InvariantCulture, $"{round}.before"));
-            int answered = 0;
+            int served = 0;
             using var stop = new CancellationTokenSource();
             Task[] readers = [.. Enumerable.Range(0, Readers).Select(_ => Task.Run(async () =>
             {
                 while (!stop.IsCancellationRequested)
                 {
                     await ReadAsync(stopped, history);
-                    Interlocked.Increment(ref answered);
+                    Interlocked.Increment(ref served);
                 }
             }))];
-            await cluster.HoldsAsync("reads are answered", () => Task.FromResult(Volatile.Read(ref answered) >= 100), Deadline);
+            await cluster.HoldsAsync("reads are served", () => Task.FromResult(Volatile.Read(ref served) >= 100), Deadline);
 
             stopped.Pause();
             await stop.CancelAsync();
@@ -40,7 +40,7 @@ public sealed class ReadsInFlightTests
             underWay += readers.Count(reader => !reader.IsCompleted);
             await WriteAsync(cluster, next, history, string.Create(CultureInfo.InvariantCulture, $"{round}.during"));
 
-            // Sent to the frozen leader after that answer. When it wakes up, they are in its sockets next to the reads that it had started.
+            // Sent to the frozen leader after that response. When it wakes up, they are in its sockets next to the reads that it had started.
             Task[] late = [.. Enumerable.Range(0, Readers).Select(_ => Task.Run(() => ReadAsync(stopped, history)))];
             await WriteAsync(cluster, next, history, string.Create(CultureInfo.InvariantCulture, $"{round}.at the end"));
             stopped.Resume();
@@ -50,7 +50,7 @@ public sealed class ReadsInFlightTests
         await cluster.AllReadyAsync();
         foreach (TestNode node in cluster.Nodes)
         {
-            await cluster.HoldsAsync($"{node.Name} answers", () => ReadAsync(node, history), Deadline);
+            await cluster.HoldsAsync($"{node.Name} responds", () => ReadAsync(node, history), Deadline);
         }
 
         IReadOnlyList<string> violations = history.FindViolations();

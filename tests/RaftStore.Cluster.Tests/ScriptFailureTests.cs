@@ -12,11 +12,11 @@ public sealed class ScriptFailureTests : IAsyncLifetime
     private readonly int _basePort = Ports.NextBase();
     private int? _usedPort;
 
-    // Defect: any node that answered on the port was mistaken for this cluster's, and "up" showed the other cluster's status as its own.
+    // Defect: any node that responded on the port was mistaken for this cluster's, and "up" showed the other cluster's status as its own.
     [Theory]
     [InlineData(1)]
     [InlineData(103)]
-    public async Task Up_SomethingAnswersOnAPort_IsRefusedBeforeAnythingStarts(int distance)
+    public async Task Up_SomethingRespondsOnAPort_IsRefusedBeforeAnythingStarts(int distance)
     {
         using var other = new TcpListener(IPAddress.Loopback, _basePort + distance);
         other.Start();

@@ -77,7 +77,7 @@ public sealed class ScriptTests : IAsyncLifetime
 
     public async ValueTask DisposeAsync() => await RunAsync("cluster.sh", "wipe");
 
-    /// <summary>Waits until the status shows that many healthy nodes. On a busy machine, a node may answer too late at any moment, and then it does not count
+    /// <summary>Waits until the status shows that many healthy nodes. On a busy machine, a node may respond too late at any moment, and then it does not count
     /// as healthy for a while.</summary>
     private async Task AreHealthyAsync(int count)
     {

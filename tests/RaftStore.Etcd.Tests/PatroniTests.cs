@@ -116,7 +116,7 @@ public sealed class PatroniTests
 
         private string Configuration(TestCluster cluster)
         {
-            // Patroni divides retry_timeout among the nodes. A busy machine must answer within one share while Patroni bootstraps, since Patroni
+            // Patroni divides retry_timeout among the nodes. A busy machine must respond within one share while Patroni bootstraps, since Patroni
             // then takes the key it created itself for somebody else's.
             int port = Ports.Next();
             string binaries = Directory.GetDirectories("/usr/lib/postgresql").Select(version => Path.Combine(version, "bin")).Last(Directory.Exists);

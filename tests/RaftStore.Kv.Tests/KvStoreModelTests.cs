@@ -215,10 +215,10 @@ public sealed class KvStoreModelTests
             KvItem[] falling = order == RangeSortOrder.Key ? [.. allowed.Reverse()] : [.. allowed.OrderByDescending(Place)];
             foreach ((bool isDescending, KvItem[] expected) in new[] { (false, rising), (true, falling) })
             {
-                var answer = view.Answer(query with { Order = order, IsDescending = isDescending });
+                var response = view.Query(query with { Order = order, IsDescending = isDescending });
 
-                Assert.Equal(expected.Take(limit == 0 ? int.MaxValue : limit).Select(Bytes.Describe), answer.Items.Select(Bytes.Describe));
-                Assert.Equal((all.Count, limit > 0 && expected.Length > limit), (answer.Count, answer.More));
+                Assert.Equal(expected.Take(limit == 0 ? int.MaxValue : limit).Select(Bytes.Describe), response.Items.Select(Bytes.Describe));
+                Assert.Equal((all.Count, limit > 0 && expected.Length > limit), (response.Count, response.More));
             }
         }
     }

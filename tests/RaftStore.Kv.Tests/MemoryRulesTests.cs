@@ -147,8 +147,8 @@ public sealed class MemoryRulesTests : IDisposable
         Assert.InRange(applied.EncodedBytes, 0, 1000);
         Assert.True(KvResult.TryRead(Bytes.Of(applied), out KvResult result));
         Assert.Equal([0, 20_001, 15_000, 5_000, 2, 1],
-            result.Parts.Select(part => part.Deferred is { } query ? View.Answer(query).Items.Count : part.Parts.Count));
-        Assert.Equal((20_001, null), (View.Answer(result.Parts[1].Deferred!.Value).Count, result.Parts[5].Deferred));
+            result.Parts.Select(part => part.Deferred is { } query ? View.Query(query).Items.Count : part.Parts.Count));
+        Assert.Equal((20_001, null), (View.Query(result.Parts[1].Deferred!.Value).Count, result.Parts[5].Deferred));
     }
 
     [Fact]

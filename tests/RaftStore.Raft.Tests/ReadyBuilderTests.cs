@@ -7,7 +7,7 @@ namespace RaftStore.Raft.Tests;
 
 public sealed class ReadyBuilderTests
 {
-    // Figure 2: persistent state is updated on stable storage before responding to RPCs, whatever the answer is.
+    // Figure 2: persistent state is updated on stable storage before responding to RPCs, whatever the response is.
     [Fact]
     public void Messages_TermNotDurable_AreHeld()
     {
@@ -52,7 +52,7 @@ public sealed class ReadyBuilderTests
 
     // Otherwise a leader and a follower would take each other for dead if the follower's disk is slow.
     [Fact]
-    public void Heartbeat_EntriesStillBeingWritten_IsAnswered()
+    public void Heartbeat_EntriesStillBeingWritten_GetsAResponse()
     {
         var node = new Driver();
         node.Step(new Heartbeat(Node(2), Node(1), 5, 0, 1, -1, 0, 0));

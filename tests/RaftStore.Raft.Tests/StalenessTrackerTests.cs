@@ -86,7 +86,7 @@ public sealed class StalenessTrackerTests
         Assert.Equal(-1, node.Raft.StalenessMs(node.NowMs));
     }
 
-    // The age counts from the start of the round, because its answers may have taken long.
+    // The age counts from the start of the round, because its responses may have taken long.
     [Fact]
     public void Leader_LateResponses_ContactIsAsOldAsTheirRound()
     {

@@ -36,10 +36,10 @@ public sealed class ReportTests : IDisposable
     }
 
     [Fact]
-    public void Batch_SituationNeverMet_NamesItAndReturns6()
+    public void Batch_CoveragePointNeverHit_NamesItAndReturns6()
     {
         string unmet = CoveragePoints.Expected[3];
-        Dictionary<string, long> met = CoveragePoints.Expected.Where(situation => situation != unmet).ToDictionary(situation => situation, _ => 1L);
+        Dictionary<string, long> met = CoveragePoints.Expected.Where(point => point != unmet).ToDictionary(point => point, _ => 1L);
 
         int code = SeedBatchRunner.Run(1, CoveragePoints.MinSeeds, _output, _progress, "", seed => Made(seed, null) with { CoverageHits = met },
             CancellationToken.None);

@@ -9,7 +9,7 @@ public sealed class SeedsTests
     private const ulong Seeds = 200;
 
     /// <summary>A node starts from a disk that was damaged while in use: about one run in 500 has that.</summary>
-    private const ulong SeedWithARareSituation = 490;
+    private const ulong SeedWithARareCoveragePoint = 490;
 
     [Fact]
     public void Rules_AnyFaults_Hold()
@@ -17,12 +17,12 @@ public sealed class SeedsTests
         ConcurrentBag<SimulationResult> results = [];
         ParallelOptions perCore = new() { MaxDegreeOfParallelism = Environment.ProcessorCount };
         Parallel.For(1L, (long)Seeds + 1, perCore, seed => results.Add(Simulator.Run((ulong)seed)));
-        results.Add(Simulator.Run(SeedWithARareSituation));
+        results.Add(Simulator.Run(SeedWithARareCoveragePoint));
 
         string failures = string.Join(Environment.NewLine, results.Where(result => result.Failure is not null).OrderBy(result => result.Seed)
             .Select(result => $"FAILED, replay with scripts/simulate.sh --seed {result.Seed}: {result.Failure}"));
         Assert.True(failures.Length == 0, failures);
-        string[] missing = [.. CoveragePoints.Expected.Where(situation => results.All(result => result.CoverageHits.GetValueOrDefault(situation) == 0))];
+        string[] missing = [.. CoveragePoints.Expected.Where(point => results.All(result => result.CoverageHits.GetValueOrDefault(point) == 0))];
         Assert.True(missing.Length == 0, string.Create(CultureInfo.InvariantCulture, $"never occurred in {Seeds} runs: {string.Join("; ", missing)}"));
 
         Assert.Equal(0, results.Sum(result => result.CoverageHits.GetValueOrDefault("search for an order abandoned")));
@@ -40,7 +40,7 @@ public sealed class SeedsTests
     [Fact]
     public void Seed30427_EntriesReplacedBeforeDurable_AreNotAcknowledged() => Assert.Null(Simulator.Run(30427).Failure);
 
-    // A forwarded request came twice, the second time after the first had succeeded but before its response arrived. The second answer, that the name was
+    // A forwarded request came twice, the second time after the first had succeeded but before its response arrived. The second response, that the name was
     // taken, overtook it.
     [Fact]
     public void Seed1839_AddRequestRepeated_IsNotReportedAsFailed() => Assert.Null(Simulator.Run(1839).Failure);
@@ -49,9 +49,9 @@ public sealed class SeedsTests
     [Fact]
     public void Seed1265_FileSystemGaveUpDuringAPause_NodeIsStartedAgain() => Assert.Null(Simulator.Run(1265).Failure);
 
-    // A stranger on the peer port claimed to lead while there was no leader. A learner followed it, and then nobody else in that term.
+    // A non-member on the peer port claimed to lead while there was no leader. A learner followed it, and then nobody else in that term.
     [Fact]
-    public void Seed1049_StrangerClaimsToLead_RealLeaderIsFollowed() => Assert.Null(Simulator.Run(1049).Failure);
+    public void Seed1049_NonMemberClaimsToLead_RealLeaderIsFollowed() => Assert.Null(Simulator.Run(1049).Failure);
 
     // The leader was killed after it had carried out the request, restarted, and received it again in the same term. It reported that nothing was done, and
     // the next leader reported that the name was taken.
@@ -63,10 +63,10 @@ public sealed class SeedsTests
     [Fact]
     public void Seed9021388_StateReplacedDuringWrite_LogIsPurgedAfterIt() => Assert.Null(Simulator.Run(9021388).Failure);
 
-    // A machine that had settled on a list met a member of a formed cluster and gave up its list. Later it had forgotten that member, and founded a second
+    // A machine that had settled on a list met a member of a formed cluster and gave up its list. Later it had forgotten that member, and bootstrapped a second
     // cluster with others.
     [Fact]
-    public void Seed20030207_FoundingNodeMeetsFormedCluster_FoundsNoSecondOne() => Assert.Null(Simulator.Run(20030207).Failure);
+    public void Seed20030207_BootstrappingNodeMeetsFormedCluster_BootstrapsNoSecondOne() => Assert.Null(Simulator.Run(20030207).Failure);
 
     // A machine was killed while a new term was on its way to its slow disk.
     [Theory]
@@ -78,7 +78,7 @@ public sealed class SeedsTests
     [Fact]
     public void Seed528_ElectionAtTheEnd_UncommittedEntryIsIgnored() => Assert.Null(Simulator.Run(528).Failure);
 
-    // A read was waiting for its revision when the node's state was found to be wrong, and was answered from that state.
+    // A read was waiting for its revision when the node's state was found to be wrong, and was served from that state.
     [Theory]
     [InlineData(98)]
     [InlineData(196)]

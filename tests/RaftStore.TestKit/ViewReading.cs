@@ -23,7 +23,7 @@ public static class ViewReading
             return reader.DeletedRevision(key, revision);
         }
 
-        public (List<KvItem> Items, long Count, bool More) Answer(RangeQuery query)
+        public (List<KvItem> Items, long Count, bool More) Query(RangeQuery query)
         {
             using KvReader reader = view.OpenReader();
             RangeCursor cursor = reader.Read(query);
@@ -32,7 +32,7 @@ public static class ViewReading
 
         public (List<KvItem> Items, long Count, bool More) List(KeyRange range, long revision, int limit = 0, bool reverse = false)
             => revision == 0 && view.CompactedRevision == 0
-                ? ([], 0, false) : view.Answer(new RangeQuery(range) { Revision = revision == 0 ? -1 : revision, Limit = limit, IsDescending = reverse });
+                ? ([], 0, false) : view.Query(new RangeQuery(range) { Revision = revision == 0 ? -1 : revision, Limit = limit, IsDescending = reverse });
 
         public List<KvItem> ItemsAt(long revision) => view.List(KeyRange.From(default), revision).Items;
 

@@ -36,7 +36,7 @@ public sealed class AcknowledgedHistoryTests
     }
 
     [Fact]
-    public void Read_OlderThanEarlierAnswer_IsReported()
+    public void Read_OlderThanEarlierResponse_IsReported()
     {
         _history.WriteAcknowledged("other", "x", 7, 0);
         long begun = _history.Begin();
@@ -45,7 +45,7 @@ public sealed class AcknowledgedHistoryTests
     }
 
     [Fact]
-    public void Read_BeganBeforeAnswer_MayBeOlder()
+    public void Read_BeganBeforeResponse_MayBeOlder()
     {
         long begun = _history.Begin();
         _history.WriteAcknowledged("k", "x", 7, 0);
@@ -62,7 +62,7 @@ public sealed class AcknowledgedHistoryTests
     }
 
     [Fact]
-    public void Write_RevisionAlreadyAnswered_IsReported()
+    public void Write_RevisionAlreadyReturned_IsReported()
     {
         _history.WriteAcknowledged("k", "a", 3, 0);
         _history.WriteAcknowledged("k", "b", 2, _history.Begin());

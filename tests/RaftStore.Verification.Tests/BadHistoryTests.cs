@@ -3,7 +3,7 @@ using static RaftStore.Verification.Tests.Support.Histories;
 
 namespace RaftStore.Verification.Tests;
 
-/// <summary>Answers that a correct store never gives. Each must be found, and shortened to its proof.</summary>
+/// <summary>Responses that a correct store never gives. Each must be found, and shortened to its proof.</summary>
 public sealed class BadHistoryTests
 {
     [Fact]
@@ -141,12 +141,12 @@ public sealed class BadHistoryTests
     }
 
     [Fact]
-    public void Answer_OlderThanEarlierAnswer_IsFound()
+    public void Response_OlderThanEarlierResponse_IsFound()
         => Assert.Contains("though revision 7 had been returned", AssertBad(2, Put(1, "other", "x", 0, 1, 7), Get(2, "k", null, 2, 3, 0, 6)).Title,
             StringComparison.Ordinal);
 
     [Fact]
-    public void Write_RevisionAlreadyAnswered_IsFound() => AssertBad(2, Put(1, "k", "a", 0, 1, 3), Put(2, "l", "b", 2, 3, 3));
+    public void Write_RevisionAlreadyReturned_IsFound() => AssertBad(2, Put(1, "k", "a", 0, 1, 3), Put(2, "l", "b", 2, 3, 3));
 
     [Fact]
     public void TwoWrites_ConcurrentWithSameRevision_AreFound()

@@ -3,7 +3,7 @@ using static RaftStore.Verification.Tests.Support.Histories;
 
 namespace RaftStore.Verification.Tests;
 
-/// <summary>Answers that a correct store may give, however odd they look.</summary>
+/// <summary>Responses that a correct store may give, however odd they look.</summary>
 public sealed class GoodHistoryTests
 {
     [Fact]

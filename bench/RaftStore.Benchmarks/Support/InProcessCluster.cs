@@ -25,13 +25,14 @@ internal sealed class InProcessCluster : IDisposable
     public InProcessCluster(Func<int, (IFileSystem Files, string Root)> disk)
     {
         var cluster = new ClusterId(42);
-        var founders = new Configuration(Enumerable.Range(1, Size).Select(id => new Member(new NodeId((uint)id), $"n{id}", $"127.0.0.1:{id}", string.Empty)));
+        var initialMembers = new Configuration(
+            Enumerable.Range(1, Size).Select(id => new Member(new NodeId((uint)id), $"n{id}", $"127.0.0.1:{id}", string.Empty)));
         for (int i = 0; i < Size; i++)
         {
             (IFileSystem files, string root) = disk(i);
             DataDirectory directory = DataDirectory.Open(files, root);
             var id = new NodeId((uint)(i + 1));
-            var identity = new NodeIdentity(cluster, id, $"n{i + 1}", BootstrapPhase.Formed, founders);
+            var identity = new NodeIdentity(cluster, id, $"n{i + 1}", BootstrapPhase.Formed, initialMembers);
             directory.WriteIdentity(identity);
             RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions(), NodeClock.SystemMs, Microseconds);
             var options = new NodeOptions { Cluster = cluster, Raft = new RaftOptions { Id = id, Seed = (ulong)(i + 1) } };

@@ -10,8 +10,8 @@ namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>Sends and receives the messages of <see cref="BootstrapProtocol"/> over the peer port, and writes this node's identity to disk. Each initial member
 /// exchanges statuses with all other initial members, periodically and after every change. Once the cluster is formed, this class stops opening connections.
-/// Incoming bootstrap requests are still answered, so that a restarted peer learns that the bootstrap is complete. A peer that has lost its disk is told not to
-/// rejoin.</summary>
+/// Incoming bootstrap requests still get responses, so that a restarted peer learns that the bootstrap is complete. A peer that has lost its disk is told
+/// not to rejoin.</summary>
 internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 {
     /// <summary>How often to exchange statuses with each initial member while no status changes, in milliseconds.</summary>

@@ -48,7 +48,7 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
 
     /// <summary>Deduplicates a request that must not be executed twice. If a duplicate were executed and failed, the sender might not learn that the original
     /// request had succeeded.</summary>
-    /// <returns>False for a duplicate. A duplicate is answered with the response to the original request, once that response is ready.</returns>
+    /// <returns>False for a duplicate. A duplicate gets the response to the original request, once that response is ready.</returns>
     public bool TryAccept(PeerRpcRequest request)
     {
         if (_accepted.Exists(other => IsSame(other, request.From, request.Id)))

@@ -28,7 +28,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// the largest snapshot.</summary>
     private const long StuckMs = 600_000;
 
-    // How much of the file had been sent at the time of each unanswered probe, in bytes.
+    // How much of the file had been sent at the time of each outstanding probe, in bytes.
     private readonly Queue<long> _probes = new();
 
     private long _nextOffset;

@@ -35,7 +35,7 @@ internal sealed class TermGuard(CoreState state)
     {
         PreVoteRequest or VoteRequest => !state.Configuration.WasRemoved(message.From) && !state.IsReadReplica,
 
-        // A removed member may still hand over leadership, and may acknowledge the entry that removed it. A removed member's messages must not raise this
+        // A removed member may still transfer leadership, and may acknowledge the entry that removed it. A removed member's messages must not raise this
         // node's term.
         _ when state.IsRemoved(message.From) => message.Term == state.Term && (message is TimeoutNow || role.ExpectsResponsesFrom(message.From)),
         AppendEntries or Heartbeat or InstallSnapshot or TimeoutNow => true,

@@ -52,9 +52,9 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
 
         // All members hold the same data, so they tend to run out of disk space or memory at the same time. Wait two heartbeat intervals for the followers to
         // report their capacity. If no voter has capacity, this node stays leader, so that reads and deletes still work.
-        if (state.NowMs - _shortOfCapacitySinceMs >= 2L * state.Options.HeartbeatIntervalMs && Best(StepDownReason.NoCapacity) is { } roomy)
+        if (state.NowMs - _shortOfCapacitySinceMs >= 2L * state.Options.HeartbeatIntervalMs && Best(StepDownReason.NoCapacity) is { } withCapacity)
         {
-            return Attempt(StepDownReason.NoCapacity, roomy);
+            return Attempt(StepDownReason.NoCapacity, withCapacity);
         }
 
         // Do not transfer during a membership change: its caller would not learn the outcome.

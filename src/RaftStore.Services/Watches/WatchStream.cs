@@ -203,7 +203,7 @@ internal sealed class WatchStream : IDisposable
         if (isInGroup)
         {
             ReleasePermit();
-            CheckRights(_host.StartedReplica.View);
+            CheckPermissions(_host.StartedReplica.View);
             Revision = Math.Max(Revision, Math.Max(hasAll ? seen : 0, into.Count > 0 ? into[^1].Revision : 0));
             return into.Count > 0;
         }
@@ -224,7 +224,7 @@ internal sealed class WatchStream : IDisposable
             return true;
         }
 
-        CheckRights(view);
+        CheckPermissions(view);
         long before = Revision;
         bool hasRead = TryReadHistory(reader, into, out neededBytes);
         retryMs = Revision > before || Revision == view.Revision ? 0 : WatchHub.RetryMs;
@@ -266,7 +266,7 @@ internal sealed class WatchStream : IDisposable
     /// <summary>Checks the caller's permissions again if the rules have changed.</summary>
     /// <param name="view">The state that holds the permissions; null if the node has no loaded state. The state must be at least as new as the changes that the
     /// watch is about to return.</param>
-    private void CheckRights(KvView? view)
+    private void CheckPermissions(KvView? view)
     {
         if (_caller.HasExpired)
         {

@@ -58,7 +58,7 @@ internal sealed class BootstrapInvariants(SimulatedWorld world)
     }
 
     /// <summary>True if a majority of the initial members has, at some point, durably recorded that the bootstrap is complete.</summary>
-    public bool HasMajority(ClusterId cluster) => _formed.TryGetValue(cluster.Value, out BootstrappedCluster? founded) && founded.HasMajority;
+    public bool HasMajority(ClusterId cluster) => _formed.TryGetValue(cluster.Value, out BootstrappedCluster? bootstrapped) && bootstrapped.HasMajority;
 
     private void CheckList(BootstrappingNode node, NodeIdentity identity)
     {
@@ -77,19 +77,19 @@ internal sealed class BootstrapInvariants(SimulatedWorld world)
 
     private void NoteBootstrapped(string name, NodeIdentity identity)
     {
-        if (!_formed.TryGetValue(identity.Cluster.Value, out BootstrappedCluster? founded))
+        if (!_formed.TryGetValue(identity.Cluster.Value, out BootstrappedCluster? bootstrapped))
         {
-            _formed.Add(identity.Cluster.Value, founded = new BootstrappedCluster(identity.Cluster, identity.InitialMembers));
+            _formed.Add(identity.Cluster.Value, bootstrapped = new BootstrappedCluster(identity.Cluster, identity.InitialMembers));
         }
 
-        SimAssert.That(InitialCluster.AreEqual(founded.List, identity.InitialMembers),
-            $"cluster {identity.Cluster} has the initial members {Describe(founded.List)}, but {name} has {Describe(identity.InitialMembers)}");
-        founded.Formed.Add(name);
-        if (founded.HasMajority)
+        SimAssert.That(InitialCluster.AreEqual(bootstrapped.List, identity.InitialMembers),
+            $"cluster {identity.Cluster} has the initial members {Describe(bootstrapped.List)}, but {name} has {Describe(identity.InitialMembers)}");
+        bootstrapped.Formed.Add(name);
+        if (bootstrapped.HasMajority)
         {
-            foreach (BootstrappedCluster other in _formed.Values.Where(other => other != founded && other.HasMajority))
+            foreach (BootstrappedCluster other in _formed.Values.Where(other => other != bootstrapped && other.HasMajority))
             {
-                CheckApart(founded, other);
+                CheckApart(bootstrapped, other);
             }
         }
     }

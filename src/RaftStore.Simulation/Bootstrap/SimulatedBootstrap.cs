@@ -247,7 +247,7 @@ internal sealed class SimulatedBootstrap
         return node.Respond(request);
     }
 
-    // Returns a running member's responder. The responder answers probes, and also answers initial members that missed the bootstrap.
+    // Returns a running member's responder. The responder handles probes, and also responds to initial members that missed the bootstrap.
     private BootstrapResponder ResponderOf(SimulatedMachine machine, NodeIdentity identity)
     {
         if (_responders.TryGetValue(machine.Number, out (int Incarnation, BootstrapResponder Responder) front) && front.Incarnation == machine.Incarnation)

@@ -150,5 +150,5 @@ internal sealed class SimulatedWatcher
         _last = (machine, machine.Incarnation, installed);
     }
 
-    private void Saw(string situation, bool hasOccurred) => _world.Coverage.Hit(situation, hasOccurred ? 1 : 0);
+    private void Saw(string coveragePoint, bool hasOccurred) => _world.Coverage.Hit(coveragePoint, hasOccurred ? 1 : 0);
 }

@@ -225,10 +225,10 @@ internal sealed class NetworkNemesis
         }
     }
 
-    private void Raise(Partition partition, string situation, string line)
+    private void Raise(Partition partition, string coveragePoint, string line)
     {
         _world.Network.Raise(partition);
-        _world.Coverage.Hit(situation);
+        _world.Coverage.Hit(coveragePoint);
         Print(line);
         EndLater(() => _world.Network.Clear(partition));
     }

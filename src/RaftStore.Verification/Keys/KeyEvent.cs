@@ -81,8 +81,8 @@ internal sealed record KeyEvent
         To = long.MaxValue,
         Revision = -1,
         Floor = RevisionLowerBound.None,
-        // If the outcome is unknown, only the request's own condition says anything about the key's state. An unanswered delete, for example, does not prove
-        // that the key existed.
+        // If the outcome is unknown, only the request's own condition says anything about the key's state. A delete without a response, for example, does
+        // not prove that the key existed.
         Requirement = Source.Condition switch
         { { IsAbsent: true } => RequiredKeyState.Absent, { IsExists: true } => RequiredKeyState.Present, { IsRevision: true } => RequiredKeyState.Revision,
             _ => RequiredKeyState.Any

@@ -55,11 +55,11 @@ internal sealed class TimeAxis
     private static List<(long From, long To)> Merge(List<(long From, long To)> spans)
     {
         long longest = Math.Max(1, spans.Max(span => span.To - span.From));
-        long room = Math.Max(1, longest / 4);
+        long padding = Math.Max(1, longest / 4);
         List<(long From, long To)> merged = [];
         foreach ((long from, long to) in spans)
         {
-            (long From, long To) padded = (from - room, to + room);
+            (long From, long To) padded = (from - padding, to + padding);
             if (merged.Count > 0 && padded.From - merged[^1].To <= longest)
             {
                 merged[^1] = (merged[^1].From, Math.Max(merged[^1].To, padded.To));

@@ -11,10 +11,10 @@ public sealed class MemberRepairCommandTests
     {
         using ScriptedServer server = new((_, before) => before switch
         {
-            0 => Answer(202, "waiting", 0, 0, 0),
-            1 or 2 => Answer(202, "receiving", 70, 100, 4096),
+            0 => Response(202, "waiting", 0, 0, 0),
+            1 or 2 => Response(202, "receiving", 70, 100, 4096),
             3 => Reply.Problem(504, "timeout", "unknown"),
-            _ => Answer(200, "done", 70, 4096, 4096),
+            _ => Response(200, "done", 70, 4096, 4096),
         });
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2");
@@ -30,7 +30,7 @@ public sealed class MemberRepairCommandTests
     public async Task Repair_EndsBetweenTwoRequests_Succeeds()
     {
         using ScriptedServer server = new((_, before) => before == 0
-            ? Answer(202, "loading", 70, 4096, 4096) : Reply.Problem(409, "not-quarantined", "not-applied"));
+            ? Response(202, "loading", 70, 4096, 4096) : Reply.Problem(409, "not-quarantined", "not-applied"));
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2", "-o", "json");
 
@@ -40,7 +40,7 @@ public sealed class MemberRepairCommandTests
     [Fact]
     public async Task Repair_TrustState_IsInTheRequest()
     {
-        using ScriptedServer server = new(_ => Answer(200, "done", 0, 0, 0));
+        using ScriptedServer server = new(_ => Response(200, "done", 0, 0, 0));
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2", "--trust-state");
 
@@ -62,7 +62,7 @@ public sealed class MemberRepairCommandTests
         Assert.Single(server.Requests);
     }
 
-    private static Reply Answer(int status, string stage, long index, long received, long length)
+    private static Reply Response(int status, string stage, long index, long received, long length)
         => Reply.Json(status,
             $$"""{"id":"2","name":"n2","stage":"{{stage}}","snapshotIndex":{{index}},"receivedBytes":{{received}},"lengthBytes":{{length}}}""");
 }

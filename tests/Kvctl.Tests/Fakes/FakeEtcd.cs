@@ -11,7 +11,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace RaftStore.Kvctl.Tests.Fakes;
 
-/// <summary>Answers <c>KV.Put</c> and <c>KV.Range</c> over gRPC as etcd does, or with the status that the test chose, and records what it received.</summary>
+/// <summary>Serves <c>KV.Put</c> and <c>KV.Range</c> over gRPC as etcd does, or with the status that the test chose, and records what it received.</summary>
 internal sealed class FakeEtcd : IAsyncDisposable
 {
     private const int FrameHeadBytes = 5;

@@ -4,7 +4,7 @@ using System.Text;
 
 namespace RaftStore.Kvctl.Tests.Fakes;
 
-/// <summary>Answers the first bytes of every connection as a server without TLS does: with 400, in plain text.</summary>
+/// <summary>Responds to the first bytes of every connection as a server without TLS does: with 400, in plain text.</summary>
 internal sealed class PlainServer : IDisposable
 {
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);

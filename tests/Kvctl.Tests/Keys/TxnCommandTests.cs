@@ -7,14 +7,14 @@ namespace RaftStore.Kvctl.Tests.Keys;
 public sealed class TxnCommandTests
 {
     private const string Transaction = """{"encoding":"utf8","success":[{"put":{"key":"k","value":"v"}}]}""";
-    private const string Answer = """{"succeeded":true,"revision":9,"responses":[{"put":{"version":1}}]}""";
+    private const string SuccessResponse = """{"succeeded":true,"revision":9,"responses":[{"put":{"version":1}}]}""";
 
     [Theory]
     [InlineData(true, 0)]
     [InlineData(false, 3)]
     public async Task Txn_StandardInput_PrintsTheResponseAndExitsByBranch(bool succeeds, int code)
     {
-        string response = succeeds ? Answer : Answer.Replace("true", "false", StringComparison.Ordinal);
+        string response = succeeds ? SuccessResponse : SuccessResponse.Replace("true", "false", StringComparison.Ordinal);
         using var server = new ScriptedServer(_ => Reply.Json(200, response));
 
         Shell.Ran ran = await Shell.RunAsync(
@@ -27,7 +27,7 @@ public sealed class TxnCommandTests
     [Fact]
     public async Task Txn_File_IsSentAsItIs()
     {
-        using var server = new ScriptedServer(_ => Reply.Json(200, Answer));
+        using var server = new ScriptedServer(_ => Reply.Json(200, SuccessResponse));
         string path = Path.Combine(Directory.CreateTempSubdirectory("kvctl-txn-").FullName, "move.json");
         await File.WriteAllTextAsync(path, Transaction);
 

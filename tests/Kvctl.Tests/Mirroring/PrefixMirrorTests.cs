@@ -328,11 +328,11 @@ public sealed class PrefixMirrorTests
             .Where(item => IsMirrored(item.Key) && (cursor is null || item.Value.Key.Span.SequenceCompareTo(cursor) < 0))
             .Select(item => $"{item.Key}={Text(item.Value.Value)}{(item.Value.Lease == 0 ? "" : "*")}"));
 
-        private void Cover(string situation, bool hasHappened)
+        private void Cover(string coveragePoint, bool hasHappened)
         {
             if (hasHappened)
             {
-                _covered.Add(situation);
+                _covered.Add(coveragePoint);
             }
         }
 

@@ -31,7 +31,7 @@ internal static class Clients
         Eventually.HoldsAsync("it is cancelled", () => Task.FromResult(token.IsCancellationRequested));
 
     /// <summary>A client with generous limits, so that no test depends on a quick machine.</summary>
-    public static RaftStoreClient Patient(params Uri[] endpoints) => Plain(new RaftStoreClientOptions
+    public static RaftStoreClient WithLongTimeouts(params Uri[] endpoints) => Plain(new RaftStoreClientOptions
     {
         Endpoints = endpoints,
         ClusterId = "c1",

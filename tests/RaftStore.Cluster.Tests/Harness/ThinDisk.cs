@@ -75,7 +75,7 @@ internal sealed class ThinDisk : IDisposable
     }
 
     /// <summary>Frees the space behind it.</summary>
-    public void MakeRoom() => File.Delete(Filler);
+    public void FreeSpace() => File.Delete(Filler);
 
     /// <summary>Limits how many bytes per second it writes.</summary>
     public void SlowDown(long bytesPerSecond)

@@ -5,7 +5,7 @@ using System.Text.Json.Nodes;
 namespace RaftStore.Integration.Differential;
 
 /// <summary>Runs one sequence on one store, and writes down all that a client sees. It waits for streams and locks only where both stores must have
-/// answered, so that equal stores give equal transcripts. It leaves the store empty.</summary>
+/// returned, so that equal stores give equal transcripts. It leaves the store empty.</summary>
 internal sealed class Session(EtcdTransport store) : IDisposable
 {
     /// <summary>A user with an invalid token.</summary>
@@ -161,7 +161,7 @@ internal sealed class Session(EtcdTransport store) : IDisposable
         }
     }
 
-    /// <summary>Begins a call that may have to wait, and returns once it has answered or has its place in the queue.</summary>
+    /// <summary>Begins a call that may have to wait, and returns once it has responded or has its place in the queue.</summary>
     private async Task EnqueueAsync(Step step)
     {
         JsonNode request = JsonNode.Parse(step.Request)!;

@@ -72,7 +72,7 @@ internal sealed class Machine(PodNetwork network, int pod, string image) : IAsyn
         }
     }
 
-    /// <summary>The variables answer kvctl's password prompts.</summary>
+    /// <summary>The variables respond to kvctl's password prompts.</summary>
     private string[] Enter(string script) =>
     [
         "nsenter", "--all", $"--target={Init}", "env", "-i", "HOME=/root", "PATH=/usr/sbin:/usr/bin", "KVCTL_NEW_PASSWORD=long and secret",

@@ -162,7 +162,7 @@ public sealed class AccessTests
         Assert.Throws<AccessDeniedException>(() => view.TryGet("b/1"u8, view.Revision, out _));
         Assert.Throws<AccessDeniedException>(() => view.DeletedRevision("b/none"u8, view.Revision));
         Assert.Throws<AccessDeniedException>(() => view.Count(KeyRange.From(default), view.Revision));
-        Assert.Throws<AccessDeniedException>(() => view.Answer(new RangeQuery(Bytes.Range("a/", "b")) { CountOnly = true }));
+        Assert.Throws<AccessDeniedException>(() => view.Query(new RangeQuery(Bytes.Range("a/", "b")) { CountOnly = true }));
         Assert.Throws<AccessDeniedException>(() => view.ItemsAt(view.Revision));
         Assert.Throws<AccessDeniedException>(() => view.ChangesAfter(view.Revision));
     }

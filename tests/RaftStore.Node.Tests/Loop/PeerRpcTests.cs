@@ -47,17 +47,17 @@ public sealed class PeerRpcTests
         ValueTask<ClusterView> call = _asking.Replica.DescribeClusterAsync(_cluster.NowMs + 400);
         _cluster.Settle();
 
-        Answer(new AdminResponse(_leader.Id, _asking.Id, _request!.Term, _request.Id, Outcome: null));
+        Respond(new AdminResponse(_leader.Id, _asking.Id, _request!.Term, _request.Id, Outcome: null));
         _cluster.Settle();
         Assert.False(call.IsCompleted);
 
         _cluster.Filter = null;
-        Answer(new ClusterStatusResponse(_leader.Id, _asking.Id, _request.Term, _request.Id,
+        Respond(new ClusterStatusResponse(_leader.Id, _asking.Id, _request.Term, _request.Id,
             new ClusterView(FromLeader: true, _leader.Id, _request.Term, 0, [])));
         _cluster.Settle();
         Assert.True(TestCluster.Result(call).FromLeader);
     }
 
-    private void Answer(Message response)
+    private void Respond(Message response)
         => _cluster.Send(response.From, response.To, PeerChannel.Control, MessageEncoder.Encode(TestCluster.ClusterId, response, out _));
 }

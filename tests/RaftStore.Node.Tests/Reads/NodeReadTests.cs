@@ -79,7 +79,7 @@ public sealed class NodeReadTests
         ValueTask<RefusalReason> second = Confirm(cluster, leader);
         cluster.Settle();
 
-        // The first round was answered before the second read arrived.
+        // The first round was acknowledged before the second read arrived.
         held.ForEach(item => cluster.Replay(item.From, leader.Id, PeerChannel.Control, item.Frame));
         held.Clear();
         cluster.Settle();

@@ -47,8 +47,8 @@ public sealed class TestClusterTests : IDisposable
         await old.RestartAsync();
 
         Assert.DoesNotContain(leader, minority);
-        using CancellationTokenSource patience = new(TimeSpan.FromSeconds(1));
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => old.WaitUntilReadyAsync(patience.Token));
+        using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(1));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => old.WaitUntilReadyAsync(timeout.Token));
         Assert.Equal("ok", (await _http.GetStringAsync(new Uri(minority[1].Endpoint, "/livez"))).Trim());
 
         cluster.Heal();

@@ -59,7 +59,7 @@ internal sealed class Driver
 
     public List<LogFetchRequest> LogFetchRequests { get; } = [];
 
-    /// <summary>The answers of the log on disk; without this, that log begins where memory does.</summary>
+    /// <summary>The responses of the log on disk; without this, that log begins where memory does.</summary>
     public TestDisk? Disk { get; init; }
 
     public List<InstallSnapshot> Chunks { get; } = [];
@@ -133,7 +133,7 @@ internal sealed class Driver
         return status;
     }
 
-    /// <summary>Lets time pass while all <paramref name="followers"/> keep answering heartbeats and acknowledging the whole log.</summary>
+    /// <summary>Lets time pass while all <paramref name="followers"/> keep responding to heartbeats and acknowledging the whole log.</summary>
     public void KeepUp(long ms, params uint[] followers)
     {
         for (long passed = 0; passed < ms; passed += 50)

@@ -58,7 +58,7 @@ internal sealed class InMemoryCluster
     /// <summary>Disk latency of a write, in milliseconds.</summary>
     public int DiskMs { get; set; } = 1;
 
-    /// <summary>The nodes whose disks do not answer.</summary>
+    /// <summary>The nodes whose disks do not respond.</summary>
     public HashSet<NodeId> HangingDisks { get; } = [];
 
     /// <summary>Receives every message before the network treats it; returning false drops the message.</summary>
@@ -84,7 +84,7 @@ internal sealed class InMemoryCluster
     /// <summary>Everybody who was ever a member, initial members first.</summary>
     public IReadOnlyList<TestMember> Members => _members;
 
-    /// <summary>Whether an invalid message fails the run. If members come and go, a leader may receive an answer that it no longer expects.</summary>
+    /// <summary>Whether an invalid message fails the run. If members come and go, a leader may receive a response that it no longer expects.</summary>
     public bool AllowsDroppedMessages { get; set; }
 
     public TestMember this[int id] => _members.Single(member => member.Id.Value == id);
@@ -386,7 +386,7 @@ internal sealed class InMemoryCluster
         Assert.True(AllowsDroppedMessages || raft.DroppedMessages == 0, $"node {receiver.Id} drops {message}");
         if (message is InstallSnapshotResponse response)
         {
-            _transfers.Answered(receiver, response);
+            _transfers.OnResponse(receiver, response);
         }
 
         Drain(receiver);

@@ -40,8 +40,8 @@ public sealed class RandomMembershipTests
     [Fact]
     public void MembershipChurn_HundredSeeds_ReachEveryCoveragePoint()
     {
-        const int situations = 8;
-        for (ulong seed = 101; seed <= 200 && _seen.Count < situations; seed++)
+        const int coveragePoints = 8;
+        for (ulong seed = 101; seed <= 200 && _seen.Count < coveragePoints; seed++)
         {
             _acknowledged.Clear();
             _configurationIndexes.Clear();
@@ -122,11 +122,11 @@ public sealed class RandomMembershipTests
         }
     }
 
-    private void See(bool condition, string situation)
+    private void See(bool condition, string coveragePoint)
     {
         if (condition)
         {
-            _seen.Add(situation);
+            _seen.Add(coveragePoint);
         }
     }
 

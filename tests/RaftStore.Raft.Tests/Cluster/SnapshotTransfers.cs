@@ -76,8 +76,8 @@ internal sealed class SnapshotTransfers(Prng prng, Action<Message> send)
         }
     }
 
-    /// <summary>Called when a follower's answer has reached the leader.</summary>
-    public void Answered(TestMember leader, InstallSnapshotResponse response)
+    /// <summary>Called when a follower's response has reached the leader.</summary>
+    public void OnResponse(TestMember leader, InstallSnapshotResponse response)
     {
         (uint, uint) key = (leader.Id.Value, response.From.Value);
         if (!_sending.TryGetValue(key, out TestSnapshot? snapshot) || snapshot.Metadata.LastIncluded != response.LastIncluded)

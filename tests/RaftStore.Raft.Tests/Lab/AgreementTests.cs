@@ -4,7 +4,7 @@ using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Lab;
 
-/// <summary>The agreement situations of the MIT 6.5840 Raft lab.</summary>
+/// <summary>The agreement scenarios of the MIT 6.5840 Raft lab.</summary>
 public sealed class AgreementTests
 {
     [Fact]
@@ -183,12 +183,12 @@ public sealed class AgreementTests
         TestMember leader = cluster.WaitForLeader();
         cluster.Run(1000);
 
-        // Idle: one heartbeat and one answer per follower and interval.
+        // Idle: one heartbeat and one response per follower and interval.
         long before = cluster.MessagesSent;
         cluster.Run(10_000);
         Assert.InRange(cluster.MessagesSent - before, 380, 420);
 
-        // Lone proposals: a message, an answer and the commit index for each follower, plus the heartbeats.
+        // Lone proposals: a message, a response and the commit index for each follower, plus the heartbeats.
         before = cluster.MessagesSent;
         for (int i = 0; i < 100; i++)
         {

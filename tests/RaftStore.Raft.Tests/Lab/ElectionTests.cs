@@ -2,7 +2,7 @@ using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Lab;
 
-/// <summary>The election situations of the MIT 6.5840 Raft lab.</summary>
+/// <summary>The election scenarios of the MIT 6.5840 Raft lab.</summary>
 public sealed class ElectionTests
 {
     [Theory]

@@ -2,7 +2,7 @@ using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Lab;
 
-/// <summary>The crash situations of the MIT 6.5840 Raft lab, Figure 8 among them.</summary>
+/// <summary>The crash scenarios of the MIT 6.5840 Raft lab, Figure 8 among them.</summary>
 public sealed class PersistenceTests
 {
     private int _next;

@@ -3,7 +3,7 @@ using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Lab;
 
-/// <summary>The snapshot situations of the MIT 6.5840 Raft lab. Snapshots are taken often and applied entries leave memory at once, so that a node that was
+/// <summary>The snapshot scenarios of the MIT 6.5840 Raft lab. Snapshots are taken often and applied entries leave memory at once, so that a node that was
 /// away needs a snapshot.</summary>
 public sealed class SnapshotTests
 {

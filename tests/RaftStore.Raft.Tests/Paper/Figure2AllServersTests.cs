@@ -101,7 +101,7 @@ public sealed class Figure2AllServersTests
     }
 
     [Fact]
-    public void Followers_Requests_AreAnswered()
+    public void Followers_Requests_GetResponses()
     {
         Driver node = new Driver(term: 1, votedFor: 2).Following(2, 1);
 

@@ -159,13 +159,13 @@ public sealed class Figure2AppendEntriesTests
     }
 
     [Fact]
-    public void Step5_HeartbeatOfOldTermBeyondDurableIndex_IsOnlyAnswered()
+    public void Step5_HeartbeatOfOldTermBeyondDurableIndex_OnlyGetsAResponse()
     {
         Driver node = new Driver(logTerms: [1]).Following(2, 3);
 
-        HeartbeatResponse answer = node.StepFor<HeartbeatResponse>(new Heartbeat(Node(3), Node(1), 2, 2, 7, -1, 0, 99));
+        HeartbeatResponse response = node.StepFor<HeartbeatResponse>(new Heartbeat(Node(3), Node(1), 2, 2, 7, -1, 0, 99));
 
-        Assert.Equal((3, 0), (answer.Term, answer.ReadRound));
+        Assert.Equal((3, 0), (response.Term, response.ReadRound));
     }
 
     [Fact]
@@ -182,7 +182,7 @@ public sealed class Figure2AppendEntriesTests
 
     // The repeated request writes nothing new, but the entry is still not durable.
     [Fact]
-    public void Results_RepeatedRequest_AnsweredOnlyOnceDurable()
+    public void Results_RepeatedRequest_GetsAResponseOnlyOnceDurable()
     {
         Driver node = new Driver().Following(2, 1);
         AppendEntries append = Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1));

@@ -96,7 +96,7 @@ public sealed class Figure2CandidateTests
         Assert.Equal((RaftRole.Candidate, 2L), (node.Raft.Role, node.Raft.Term));
     }
 
-    // §5.5 of the paper: requests are retried, but not to nodes that have answered.
+    // §5.5 of the paper: requests are retried, but not to nodes that have responded.
     [Fact]
     public void Candidate_SilentVoters_AreAskedAgain()
     {

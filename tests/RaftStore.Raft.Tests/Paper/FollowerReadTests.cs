@@ -14,7 +14,7 @@ public sealed class FollowerReadTests
     private static ReadIndexRequest FollowerRequest => new(Node(2), Node(1), 1, Id);
 
     [Fact]
-    public void FollowerRequest_OfOneOfThreeVoters_IsAnsweredWithoutARound()
+    public void FollowerRequest_OfOneOfThreeVoters_GetsAResponseWithoutARound()
     {
         Driver node = new Driver().Elected();
 
@@ -67,6 +67,6 @@ public sealed class FollowerReadTests
         node.Step(new ReadIndexRequest(Node(2), Node(1), 2, Id));
 
         Assert.Equal(RaftRole.Follower, node.Raft.Role);
-        Assert.DoesNotContain(node.Sent.OfType<ReadIndexResponse>(), answer => answer.Index >= 0);
+        Assert.DoesNotContain(node.Sent.OfType<ReadIndexResponse>(), response => response.Index >= 0);
     }
 }

@@ -104,7 +104,7 @@ public sealed class LeadershipTransferTests
     }
 
     [Fact]
-    public void Section4_2_3_VoteRequestOfTransfer_IsAnsweredDespiteLiveLeader()
+    public void Section4_2_3_VoteRequestOfTransfer_GetsAResponseDespiteLiveLeader()
     {
         Driver follower = new Driver(id: 2).Following(1, 1);
 

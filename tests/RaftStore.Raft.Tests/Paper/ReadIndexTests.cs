@@ -16,33 +16,33 @@ public sealed class ReadIndexTests
         node.Sync();
         ReadId id = node.ReadIndex();
         node.Elapse(100);
-        AnswerRounds(node, 2, 3);
+        RespondToRounds(node, 2, 3);
         Assert.Empty(node.Confirmed);
 
         node.AcknowledgeAll();
-        AnswerRounds(node, 2);
+        RespondToRounds(node, 2);
 
         Assert.Equal(new ConfirmedRead(id, 3), Assert.Single(node.Confirmed));
     }
 
     // Steps 2 and 3, and the mutant "read served without confirmation".
     [Fact]
-    public void Step3_NoMajorityAnswered_NotConfirmed()
+    public void Step3_NoMajorityResponded_NotConfirmed()
     {
         Driver node = new Driver(size: 5).Elected();
         ReadId id = node.ReadIndex();
         Assert.Equal(4, node.Sent.OfType<Heartbeat>().Count());
 
-        AnswerRounds(node, 2);
+        RespondToRounds(node, 2);
         Assert.Empty(node.Confirmed);
-        AnswerRounds(node, 2);
+        RespondToRounds(node, 2);
         Assert.Empty(node.Confirmed);
-        AnswerRounds(node, 4);
+        RespondToRounds(node, 4);
 
         Assert.Equal(id, Assert.Single(node.Confirmed).Id);
     }
 
-    // Mutant "read joining a confirmation round already in flight": that round's answers may be older than the read.
+    // Mutant "read joining a confirmation round already in flight": that round's responses may be older than the read.
     [Fact]
     public void Step3_ReadArrivesDuringRound_WaitsForTheNext()
     {
@@ -51,12 +51,12 @@ public sealed class ReadIndexTests
         long firstRound = node.Sent.OfType<Heartbeat>().Max(heartbeat => heartbeat.ReadRound);
         ReadId second = node.ReadIndex();
 
-        Answer(node, 2, firstRound);
+        Respond(node, 2, firstRound);
         Assert.Equal(first, Assert.Single(node.Confirmed).Id);
 
-        Answer(node, 3, firstRound);
+        Respond(node, 3, firstRound);
         Assert.Single(node.Confirmed);
-        AnswerRounds(node, 2);
+        RespondToRounds(node, 2);
         Assert.Equal([first, second], node.Confirmed.Select(read => read.Id));
     }
 
@@ -71,7 +71,7 @@ public sealed class ReadIndexTests
 
         node.Take();
         Assert.Equal(2, node.Sent.OfType<Heartbeat>().Count());
-        AnswerRounds(node, 3);
+        RespondToRounds(node, 3);
 
         Assert.Equal(100, node.Confirmed.Count);
     }
@@ -87,7 +87,7 @@ public sealed class ReadIndexTests
         node.Acknowledge(2, 2);
         Assert.Equal(2, node.Raft.CommitIndex);
 
-        AnswerRounds(node, 2);
+        RespondToRounds(node, 2);
 
         Assert.Equal(1, Assert.Single(node.Confirmed).Index);
     }
@@ -101,10 +101,10 @@ public sealed class ReadIndexTests
         node.Sync();
         node.Acknowledge(2, 2);
 
-        // Asked after entry 2 was committed and perhaps answered: the second read must see it.
+        // Asked after entry 2 was committed and perhaps acknowledged: the second read must see it.
         node.ReadIndex();
-        AnswerRounds(node, 2);
-        AnswerRounds(node, 2);
+        RespondToRounds(node, 2);
+        RespondToRounds(node, 2);
 
         Assert.Equal([1L, 2L], node.Confirmed.Select(read => read.Index));
     }
@@ -117,7 +117,7 @@ public sealed class ReadIndexTests
         node.Forget();
 
         node.Elapse(100);
-        AnswerRounds(node, 3);
+        RespondToRounds(node, 3);
 
         Assert.Equal(id, Assert.Single(node.Confirmed).Id);
     }
@@ -130,7 +130,7 @@ public sealed class ReadIndexTests
         node.Propose("a");
         node.ReadIndex();
 
-        AnswerRounds(node, 2);
+        RespondToRounds(node, 2);
 
         Assert.Single(node.Confirmed);
         Assert.Single(node.Writes);
@@ -180,7 +180,7 @@ public sealed class ReadIndexTests
         Driver node = new Driver().Elected();
         node.ReadIndex();
 
-        Answer(node, 2, 1000);
+        Respond(node, 2, 1000);
 
         Assert.Empty(node.Confirmed);
         Assert.Equal(1, node.Raft.DroppedMessages);
@@ -272,7 +272,7 @@ public sealed class ReadIndexTests
         node.Forget();
 
         node.Step(new ReadIndexRequest(Node(2), Node(1), 1, new ReadId(5)));
-        AnswerRounds(node, 3, 4);
+        RespondToRounds(node, 3, 4);
 
         Assert.Equal(2, node.Only<ReadIndexResponse>().Index);
         Assert.Contains(node.SentTo<Heartbeat>(2), heartbeat => heartbeat.LeaderCommit == 2);
@@ -317,7 +317,7 @@ public sealed class ReadIndexTests
         Assert.Equal(-1, node.StepFor<ReadIndexResponse>(new ReadIndexRequest(Node(3), Node(1), 1, new ReadId(1))).Index);
     }
 
-    // Catalogue 61 and 68: an old leader that was paused must not answer reads from memory.
+    // Catalogue 61 and 68: an old leader that was paused must not serve reads from memory.
     [Fact]
     public void Leader_PausedDuringElection_ConfirmsNothing()
     {
@@ -325,7 +325,7 @@ public sealed class ReadIndexTests
         ReadId id = node.ReadIndex();
         List<Heartbeat> asked = [.. node.Sent.OfType<Heartbeat>()];
 
-        // Meanwhile node 2 has become the leader of term 2; the answers to the old round arrive with that term.
+        // Meanwhile node 2 has become the leader of term 2; the responses to the old round arrive with that term.
         node.Step(new HeartbeatResponse(Node(2), Node(1), 2, asked[0].ReadRound, 0, 0));
         node.Step(new HeartbeatResponse(Node(3), Node(1), 1, asked[0].ReadRound, 0, 0));
 
@@ -333,15 +333,15 @@ public sealed class ReadIndexTests
         Assert.Equal(id, Assert.Single(node.Failed));
     }
 
-    private static void AnswerRounds(Driver node, params uint[] followers)
+    private static void RespondToRounds(Driver node, params uint[] followers)
     {
         long round = node.Sent.OfType<Heartbeat>().Select(heartbeat => heartbeat.ReadRound).DefaultIfEmpty().Max();
         foreach (uint follower in followers)
         {
-            Answer(node, follower, round);
+            Respond(node, follower, round);
         }
     }
 
-    private static void Answer(Driver node, uint follower, long round)
+    private static void Respond(Driver node, uint follower, long round)
         => node.Step(new HeartbeatResponse(Node(follower), Node(1), node.Raft.Term, round, 0, 0));
 }

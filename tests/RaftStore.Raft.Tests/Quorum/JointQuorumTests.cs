@@ -4,7 +4,7 @@ using RaftStore.Raft.Tests.Cluster;
 
 namespace RaftStore.Raft.Tests.Quorum;
 
-/// <summary>Joint majorities compared with a naive implementation: every pair of voter sets out of five nodes, every set of answers.</summary>
+/// <summary>Joint majorities compared with a naive implementation: every pair of voter sets out of five nodes, every set of responses.</summary>
 public sealed class JointQuorumTests
 {
     private const int Nodes = 5;

@@ -262,7 +262,7 @@ public sealed class ReplicationTests
         Driver node = new Driver(logTerms: [1]).Elected(noOpCommitted: false);
         node.Propose("a");
 
-        // The answer to another request about the same index.
+        // The response to another request about the same index.
         node.Acknowledge(2, 1);
 
         AppendEntries next = Assert.Single(node.SentTo<AppendEntries>(2));

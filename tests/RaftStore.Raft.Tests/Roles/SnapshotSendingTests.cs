@@ -88,7 +88,7 @@ public sealed class SnapshotSendingTests
         node.Propose("meanwhile");
         node.Forget();
 
-        // The leader gets both answers before it sends anything.
+        // The leader gets both responses before it sends anything.
         node.Raft.Step(new InstallSnapshotResponse(Node(2), Node(1), 1, snapshot, 100));
         node.Raft.SnapshotSendingEnded(Node(2));
         node.Raft.Step(new HeartbeatResponse(Node(2), Node(1), 1, 0, 0, snapshot.Index));

@@ -14,7 +14,7 @@ namespace RaftStore.Raft.Tests.Scenarios;
 /// A line that begins with <c>&gt;</c> is a command, one with <c>#</c> is a comment; everything else is output. Nothing happens without a command: time
 /// stands still, messages wait on their link, and disks do not finish.
 /// <list type="table">
-/// <item><c>nodes 5 [append-bytes=1] [catch-up-bytes=0] [inflight=2]</c>: founds a cluster</item>
+/// <item><c>nodes 5 [append-bytes=1] [catch-up-bytes=0] [inflight=2]</c>: bootstraps a cluster</item>
 /// <item><c>disk 2 term=3 terms=1,1,2</c>: what node 2's disk holds before it starts</item>
 /// <item><c>start</c>: starts all nodes</item>
 /// <item><c>timeout 1</c>: lets the election timeout of node 1 pass</item>

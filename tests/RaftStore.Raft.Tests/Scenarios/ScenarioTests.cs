@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Raft.Tests.Scenarios;
 
-/// <summary>Every file in this directory is a story: commands, and the full transcript of the cores' requests. Run with <c>RAFTSTORE_REWRITE_SCENARIOS=1</c>
+/// <summary>Every file in this directory is a scenario: commands, and the full transcript of the cores' requests. Run with <c>RAFTSTORE_REWRITE_SCENARIOS=1</c>
 /// to rewrite the transcripts, and then review the difference.</summary>
 public sealed class ScenarioTests
 {

@@ -36,11 +36,11 @@ public sealed class BoundaryTests
             foreach (string? type in new[] { "text/plain", "application/x-www-form-urlencoded", "multipart/form-data", "application/jsonp", null })
             {
                 string typeHeader = type is null ? "" : $"Content-Type: {type}\r\n";
-                RawAnswer answer = await RawHttp.SendAsync(
+                RawResponse response = await RawHttp.SendAsync(
                     server.BaseAddress, $"{method} {target} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 2\r\n{typeHeader}\r\n",
                         "{}"u8.ToArray());
 
-                ProblemAssert.Is(ProblemType.UnsupportedMediaType, answer, isWrite: true);
+                ProblemAssert.Is(ProblemType.UnsupportedMediaType, response, isWrite: true);
             }
         }
 
@@ -58,9 +58,9 @@ public sealed class BoundaryTests
             foreach (string body in bodies)
             {
                 using HttpRequestMessage request = new(new HttpMethod(method), target) { Content = new StringContent(body, Encoding.UTF8, "application/json") };
-                using HttpResponseMessage answer = await server.Client.SendAsync(request);
+                using HttpResponseMessage response = await server.Client.SendAsync(request);
 
-                await ProblemAssert.IsAsync(ProblemType.InvalidRequest, answer);
+                await ProblemAssert.IsAsync(ProblemType.InvalidRequest, response);
             }
         }
 
@@ -76,7 +76,7 @@ public sealed class BoundaryTests
         await TestServer.UntilAsync(
             async () =>
             {
-                HttpResponseMessage[] answers = await Task.WhenAll(Enumerable.Range(0, 8).Select(async _ =>
+                HttpResponseMessage[] responses = await Task.WhenAll(Enumerable.Range(0, 8).Select(async _ =>
                 {
                     string address = $"10.0.{Interlocked.Increment(ref claimed) / 250}.{claimed % 250}";
                     using HttpRequestMessage request = new(HttpMethod.Put, "/v1/kv/x") { Content = new StringContent("x") };
@@ -85,7 +85,7 @@ public sealed class BoundaryTests
                     request.Headers.Add("Forwarded", $"for={address}");
                     return await server.Client.SendAsync(request);
                 }));
-                return Array.Exists(answers, answer => answer.StatusCode == HttpStatusCode.TooManyRequests);
+                return Array.Exists(responses, response => response.StatusCode == HttpStatusCode.TooManyRequests);
             },
             "eight requests at once exceed three a second, whoever they say they are from");
     }
@@ -95,7 +95,7 @@ public sealed class BoundaryTests
     {
         await using TestServer server = await TestServer.StartReadyAsync();
 
-        RawAnswer evil = await RawHttp.SendAsync(server.BaseAddress,
+        RawResponse evil = await RawHttp.SendAsync(server.BaseAddress,
             "GET /v1/kv HTTP/1.1\r\nHost: evil.example\r\nX-Forwarded-Host: localhost\r\nForwarded: host=localhost\r\nConnection: close\r\n\r\n", []);
 
         ProblemAssert.Is(ProblemType.HostNotAllowed, evil, isWrite: false);
@@ -149,7 +149,7 @@ public sealed class BoundaryTests
     }
 
     /// <summary>Sends a byte now and then until the other side gives up.</summary>
-    /// <returns>What it answered.</returns>
+    /// <returns>Its response.</returns>
     private static async Task<string> TrickleAsync(TestServer server, string start)
     {
         using TcpClient client = new();
@@ -157,9 +157,9 @@ public sealed class BoundaryTests
         await client.ConnectAsync(server.BaseAddress.Host, server.BaseAddress.Port, over.Token);
         NetworkStream stream = client.GetStream();
         await stream.WriteAsync(Encoding.ASCII.GetBytes(start), over.Token);
-        Task<string> answer = ReadAsync(stream, over.Token);
+        Task<string> response = ReadAsync(stream, over.Token);
         using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(200));
-        while (!answer.IsCompleted && await pace.WaitForNextTickAsync(over.Token))
+        while (!response.IsCompleted && await pace.WaitForNextTickAsync(over.Token))
         {
             try
             {
@@ -171,7 +171,7 @@ public sealed class BoundaryTests
             }
         }
 
-        return await answer;
+        return await response;
     }
 
     private static async Task<string> ReadAsync(NetworkStream stream, CancellationToken over)

@@ -32,15 +32,15 @@ public sealed class ClusterApiTests(OneNode node)
         string key = OneNode.Key();
         string id = (string)(await OneNode.JsonAsync(await node.Client.GetAsync("/v1/cluster")))["clusterId"]!;
 
-        RawAnswer refused = await PutAsync("00000000000000aa");
+        RawResponse refused = await PutAsync("00000000000000aa");
         Assert.Contains(id, ProblemAssert.Is(ProblemType.WrongCluster, refused, isWrite: true), StringComparison.Ordinal);
         Assert.Equal(id, refused.Headers["RaftStore-Cluster"]);
         Assert.Equal(HttpStatusCode.NotFound, (await node.Client.GetAsync($"/v1/kv/{key}")).StatusCode);
 
-        RawAnswer taken = await PutAsync(id);
+        RawResponse taken = await PutAsync(id);
         Assert.Equal((200, id), (taken.Status, taken.Headers["RaftStore-Cluster"]));
 
-        Task<RawAnswer> PutAsync(string cluster) =>
+        Task<RawResponse> PutAsync(string cluster) =>
             node.RawAsync($"PUT /v1/kv/{key} HTTP/1.1\r\nHost: localhost\r\nRaftStore-Cluster: {cluster}\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx");
     }
 
@@ -90,14 +90,14 @@ public sealed class ClusterApiTests(OneNode node)
         await ProblemAssert.IsAsync(ProblemType.HashNotRecorded, await node.Client.GetAsync("/v1/status?at=1"));
     }
 
-    // Defect: the answer was that no node answers at that address.
+    // Defect: the response said that no node responds at that address.
     [Fact]
     public async Task MemberAdded_NameTakenAndNobodyThere_SaysThatTheNameIsTaken()
     {
-        using HttpResponseMessage answer = await node.Client.PostAsync("/v1/cluster/members",
+        using HttpResponseMessage response = await node.Client.PostAsync("/v1/cluster/members",
             new StringContent("""{"name":"solo","peer":"127.0.0.1:1"}""", new MediaTypeHeaderValue("application/json")));
 
-        string detail = await ProblemAssert.IsAsync(ProblemType.MemberConflict, answer);
+        string detail = await ProblemAssert.IsAsync(ProblemType.MemberConflict, response);
         Assert.StartsWith("The name solo is taken", detail, StringComparison.Ordinal);
     }
 
@@ -118,10 +118,10 @@ public sealed class ClusterApiTests(OneNode node)
     [Fact]
     public async Task Root_Get_SaysWhatThisIsAndWhereToLook()
     {
-        using HttpResponseMessage answer = await node.Client.GetAsync("/");
+        using HttpResponseMessage response = await node.Client.GetAsync("/");
 
-        Assert.Equal("text/plain", answer.Content.Headers.ContentType?.MediaType);
-        Assert.Matches("(?s)^RaftStore .*/v1/kv.*/v1/status", await answer.Content.ReadAsStringAsync());
+        Assert.Equal("text/plain", response.Content.Headers.ContentType?.MediaType);
+        Assert.Matches("(?s)^RaftStore .*/v1/kv.*/v1/status", await response.Content.ReadAsStringAsync());
     }
 
     [Fact]
@@ -130,10 +130,10 @@ public sealed class ClusterApiTests(OneNode node)
         await node.PutAsync(OneNode.Key(), "x");
         await node.Client.GetAsync("/v1/kv/none");
 
-        using HttpResponseMessage answer = await node.Client.GetAsync("/metrics");
-        string text = await answer.Content.ReadAsStringAsync();
+        using HttpResponseMessage response = await node.Client.GetAsync("/metrics");
+        string text = await response.Content.ReadAsStringAsync();
 
-        Assert.Equal(PrometheusExporter.MediaType, answer.Content.Headers.ContentType?.ToString());
+        Assert.Equal(PrometheusExporter.MediaType, response.Content.Headers.ContentType?.ToString());
         Assert.All(text.Split('\n', StringSplitOptions.RemoveEmptyEntries),
             line => Assert.Matches(@"^(# (HELP|TYPE) [a-z_]+ .+|[a-z_]+(\{[a-z_]+=""[^""]*""(,[a-z_]+=""[^""]*"")*\})? (\+Inf|[0-9.E+-]+))$", line));
         Assert.Contains("raftstore_raft_role{role=\"leader\"} 1\n", text, StringComparison.Ordinal);

@@ -66,9 +66,9 @@ public sealed partial class DashboardTests(OneNode node)
     [InlineData("required")]
     public async Task Proxy_WithTlsAndUsers_HasOnlyTheCallersPermissions(string clientAuth)
     {
-        using TestAuthority authority = new();
-        await using TestServer server = StartWithTls(authority, authority, clientAuth);
-        using HttpClient client = await ConnectAsync(server, authority, "ada");
+        using TestCa ca = new();
+        await using TestServer server = StartWithTls(ca, ca, clientAuth);
+        using HttpClient client = await ConnectAsync(server, ca, "ada");
         (await client.GetAsync("/ui/proxy/1/v1/status")).EnsureSuccessStatusCode();
 
         // The node's own certificate names a user who may do everything.
@@ -106,9 +106,9 @@ public sealed partial class DashboardTests(OneNode node)
     [Fact]
     public async Task ProxiedRequest_WithTheCertificateOfRoot_IsNotAuthenticated()
     {
-        using TestAuthority authority = new();
-        await using TestServer server = StartWithTls(authority, authority, "required");
-        using HttpClient client = await ConnectAsync(server, authority, "root");
+        using TestCa ca = new();
+        await using TestServer server = StartWithTls(ca, ca, "required");
+        using HttpClient client = await ConnectAsync(server, ca, "root");
         await client.PutAsJsonAsync("/v1/auth/users/root", new { password = "p", roles = new[] { "root" } });
         (await client.PostAsync("/v1/auth/enable", null)).EnsureSuccessStatusCode();
 
@@ -122,7 +122,7 @@ public sealed partial class DashboardTests(OneNode node)
     [Fact]
     public async Task Proxy_MembersCertificateFromAnotherCa_SaysWhatToChange()
     {
-        using TestAuthority forClients = new("clients"), forPeers = new("peers");
+        using TestCa forClients = new("clients"), forPeers = new("peers");
         await using TestServer server = StartWithTls(forClients, forPeers, "optional");
         using HttpClient client = await ConnectAsync(server, forClients, "ada");
 
@@ -131,21 +131,21 @@ public sealed partial class DashboardTests(OneNode node)
         Assert.Contains("a CA in --peer-tls-ca", detail, StringComparison.Ordinal);
     }
 
-    private static TestServer StartWithTls(TestAuthority forClients, TestAuthority forPeers, string clientAuth)
+    private static TestServer StartWithTls(TestCa forClients, TestCa forPeers, string clientAuth)
     {
         (TlsPaths tls, TlsPaths peer) = (forClients.Issue("node", "127.0.0.1"), forPeers.Issue("peer", "127.0.0.1"));
         return TestServer.Start(
             ("name", "127.0.0.1"), ("listen", "https://127.0.0.1:0"), ("enable-fault-injection", "true"),
-            ("tls-cert", tls.Certificate), ("tls-key", tls.Key), ("tls-client-ca", forClients.AuthorityPath), ("tls-client-auth", clientAuth),
-            ("peer-tls-cert", peer.Certificate), ("peer-tls-key", peer.Key), ("peer-tls-ca", forPeers.AuthorityPath));
+            ("tls-cert", tls.Certificate), ("tls-key", tls.Key), ("tls-client-ca", forClients.CaPath), ("tls-client-auth", clientAuth),
+            ("peer-tls-cert", peer.Certificate), ("peer-tls-key", peer.Key), ("peer-tls-ca", forPeers.CaPath));
     }
 
     /// <summary>Returns a client with a certificate for this user, once the node is ready.</summary>
-    private static async Task<HttpClient> ConnectAsync(TestServer server, TestAuthority authority, string user)
+    private static async Task<HttpClient> ConnectAsync(TestServer server, TestCa ca, string user)
     {
-        TlsPaths own = authority.Issue(user, user);
+        TlsPaths own = ca.Issue(user, user);
         SocketsHttpHandler handler = new();
-        handler.SslOptions.CertificateChainPolicy = authority.Policy;
+        handler.SslOptions.CertificateChainPolicy = ca.Policy;
         handler.SslOptions.ClientCertificates = [X509Certificate2.CreateFromPemFile(own.Certificate, own.Key)];
         HttpClient client = new(handler) { BaseAddress = server.BaseAddress };
         await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");

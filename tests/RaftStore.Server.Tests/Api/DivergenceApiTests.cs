@@ -92,9 +92,9 @@ public sealed class DivergenceApiTests
     {
         int[] clientPorts = [RaftStoreProcess.FreePort(), RaftStoreProcess.FreePort(), RaftStoreProcess.FreePort()];
         int[] peerPorts = [RaftStoreProcess.FreePort(), RaftStoreProcess.FreePort(), RaftStoreProcess.FreePort()];
-        string founders = string.Join(',', Enumerable.Range(0, 3).Select(i => $"n{i + 1}=127.0.0.1:{peerPorts[i]}"));
+        string initialMembers = string.Join(',', Enumerable.Range(0, 3).Select(i => $"n{i + 1}=127.0.0.1:{peerPorts[i]}"));
         return [.. Enumerable.Range(0, 3).Select(i => TestServer.Start(
-            ("name", $"n{i + 1}"), ("listen", $"http://127.0.0.1:{clientPorts[i]}"), ("peer-listen", $"127.0.0.1:{peerPorts[i]}"), ("cluster", founders),
+            ("name", $"n{i + 1}"), ("listen", $"http://127.0.0.1:{clientPorts[i]}"), ("peer-listen", $"127.0.0.1:{peerPorts[i]}"), ("cluster", initialMembers),
                 ("request-timeout", requestTimeout)))];
     }
 

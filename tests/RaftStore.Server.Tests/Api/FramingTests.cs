@@ -65,7 +65,7 @@ public sealed class FramingTests(OneNode node)
     {
         ProblemAssert.Is(ProblemType.InvalidRequest, await IsRefusedAsync("HTTP/1.1", "Transfer-Encoding: chunked", body), isWrite: true);
 
-        RawAnswer json = await node.RawAsync(
+        RawResponse json = await node.RawAsync(
             $"POST /v1/compact HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n{body}");
         ProblemAssert.Is(ProblemType.InvalidRequest, json, isWrite: true);
     }
@@ -83,23 +83,23 @@ public sealed class FramingTests(OneNode node)
     {
         string key = $"framing/{Guid.NewGuid():N}";
 
-        string answer = Encoding.ASCII.GetString(await SendAsync(key, "HTTP/1.1", headers + "\r\nConnection: close", body));
+        string response = Encoding.ASCII.GetString(await SendAsync(key, "HTTP/1.1", headers + "\r\nConnection: close", body));
 
-        Assert.Contains("HTTP/1.1 200 OK", answer, StringComparison.Ordinal);
+        Assert.Contains("HTTP/1.1 200 OK", response, StringComparison.Ordinal);
         Assert.Equal("x", await node.Client.GetStringAsync($"/v1/kv/{key}"));
     }
 
     /// <summary>Sends it with a second request hidden behind it, which must not be executed.</summary>
-    private async Task<RawAnswer> IsRefusedAsync(string version, string headers, string body)
+    private async Task<RawResponse> IsRefusedAsync(string version, string headers, string body)
     {
         string key = $"framing/{Guid.NewGuid():N}";
         string smuggled = $"PUT /v1/kv/{key}/smuggled HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\ny";
 
-        RawAnswer answer = RawHttp.Parse(await SendAsync(key, version, headers, body + smuggled));
+        RawResponse response = RawHttp.Parse(await SendAsync(key, version, headers, body + smuggled));
 
-        Assert.Equal(400, answer.Status);
+        Assert.Equal(400, response.Status);
         Assert.Equal(0, (long)(await OneNode.JsonAsync(await node.Client.GetAsync($"/v1/kv?prefix={key}&count_only")))["count"]!);
-        return answer;
+        return response;
     }
 
     private Task<byte[]> SendAsync(string key, string version, string headers, string body) =>

@@ -31,17 +31,17 @@ public sealed class HistoryTests : IAsyncLifetime
         foreach ((long revision, string? value) in new[] { (one - 1, null), (one, "one"), (two, "two"), (gone, null), (three, "three"),
             (three + 1, (string?)"three") })
         {
-            using HttpResponseMessage answer = await Client.GetAsync($"/v1/kv/k?revision={revision}");
+            using HttpResponseMessage response = await Client.GetAsync($"/v1/kv/k?revision={revision}");
             if (value is null)
             {
-                await ProblemAssert.IsAsync(ProblemType.KeyNotFound, answer);
-                Assert.Equal(revision == gone, answer.Headers.TryGetValues("RaftStore-Deleted-Revision", out IEnumerable<string>? deleted));
+                await ProblemAssert.IsAsync(ProblemType.KeyNotFound, response);
+                Assert.Equal(revision == gone, response.Headers.TryGetValues("RaftStore-Deleted-Revision", out IEnumerable<string>? deleted));
                 Assert.Equal(revision == gone ? gone.ToString(CultureInfo.InvariantCulture) : null, deleted?.Single());
                 continue;
             }
 
-            Assert.Equal(value, await answer.Content.ReadAsStringAsync());
-            Assert.Equal((three + 1).ToString(CultureInfo.InvariantCulture), answer.Headers.GetValues("RaftStore-Revision").Single());
+            Assert.Equal(value, await response.Content.ReadAsStringAsync());
+            Assert.Equal((three + 1).ToString(CultureInfo.InvariantCulture), response.Headers.GetValues("RaftStore-Revision").Single());
         }
 
         using HttpResponseMessage second = await Client.GetAsync($"/v1/kv/k?revision={two}&consistency=stale");
@@ -109,8 +109,8 @@ public sealed class HistoryTests : IAsyncLifetime
         long target = await PutAsync("a", "2");
         long last = await PutAsync("a", "3");
 
-        JsonObject answer = await OneNode.JsonAsync(await CompactAsync($$"""{"revision":{{target}}}"""));
-        Assert.Equal((last, target), ((long)answer["revision"]!, (long)answer["compactedRevision"]!));
+        JsonObject response = await OneNode.JsonAsync(await CompactAsync($$"""{"revision":{{target}}}"""));
+        Assert.Equal((last, target), ((long)response["revision"]!, (long)response["compactedRevision"]!));
         Assert.Equal(target, (long)(await JsonAsync("/v1/status"))["compactedRevision"]!);
         Assert.Equal("2", await Client.GetStringAsync($"/v1/kv/a?revision={target}"));
         Assert.Equal("3", await Client.GetStringAsync("/v1/kv/a"));
@@ -180,7 +180,7 @@ public sealed class HistoryTests : IAsyncLifetime
         using HttpRequestMessage request = new(HttpMethod.Get,
             "/v1/kv?prefix=k")
         { Headers = { Accept = { new MediaTypeWithQualityHeaderValue("application/x-ndjson") } } };
-        using HttpResponseMessage answer = await Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        using HttpResponseMessage response = await Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
         await Client.DeleteAsync("/v1/kv?prefix=k");
         long revision = await PutAsync("other", "v");
         Assert.True((await CompactAsync($$"""{"revision":{{revision}}}""")).IsSuccessStatusCode);
@@ -189,7 +189,7 @@ public sealed class HistoryTests : IAsyncLifetime
                 && (long)parts["state"]! + (long)parts["history"]! + (long)parts["reclaimable"]! < 10 << 20,
             "the idle client has lost its versions");
 
-        string[] lines = (await answer.Content.ReadAsStringAsync()).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        string[] lines = (await response.Content.ReadAsStringAsync()).Split('\n', StringSplitOptions.RemoveEmptyEntries);
         Assert.InRange(lines.Length, 2, 40);
         Assert.Equal(1 << 20, Convert.FromBase64String((string)JsonNode.Parse(lines[0])!["value"]!).Length);
         JsonNode error = JsonNode.Parse(lines[^1])!["error"]!;
@@ -198,9 +198,10 @@ public sealed class HistoryTests : IAsyncLifetime
 
     private static string[] Keys(JsonObject page) => [.. page["items"]!.AsArray().Select(item => (string)item!["key"]!)];
 
-    private static long Header(HttpResponseMessage answer, string name) => long.Parse(answer.Headers.GetValues(name).Single(), CultureInfo.InvariantCulture);
+    private static long Header(HttpResponseMessage response, string name) =>
+        long.Parse(response.Headers.GetValues(name).Single(), CultureInfo.InvariantCulture);
 
-    private static async Task<long> RevisionOfAsync(HttpResponseMessage answer) => (long)(await OneNode.JsonAsync(answer))["revision"]!;
+    private static async Task<long> RevisionOfAsync(HttpResponseMessage response) => (long)(await OneNode.JsonAsync(response))["revision"]!;
 
     private async Task<long> PutAsync(string key, string value) => await RevisionOfAsync(await Client.PutAsync("/v1/kv/" + key, new StringContent(value)));
 
@@ -208,9 +209,9 @@ public sealed class HistoryTests : IAsyncLifetime
 
     private async Task<JsonObject> JsonAsync(string target)
     {
-        using HttpResponseMessage answer = await Client.GetAsync(target);
-        Assert.True(answer.IsSuccessStatusCode, await answer.Content.ReadAsStringAsync());
-        return await OneNode.JsonAsync(answer);
+        using HttpResponseMessage response = await Client.GetAsync(target);
+        Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
+        return await OneNode.JsonAsync(response);
     }
 
     private async Task<string> StreamAsync(string target)
@@ -218,7 +219,7 @@ public sealed class HistoryTests : IAsyncLifetime
         using HttpRequestMessage request = new(HttpMethod.Get,
             target)
         { Headers = { Accept = { new MediaTypeWithQualityHeaderValue("application/x-ndjson") } } };
-        using HttpResponseMessage answer = await Client.SendAsync(request);
-        return await answer.Content.ReadAsStringAsync();
+        using HttpResponseMessage response = await Client.SendAsync(request);
+        return await response.Content.ReadAsStringAsync();
     }
 }

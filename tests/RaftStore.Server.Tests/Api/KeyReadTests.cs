@@ -17,42 +17,42 @@ public sealed class KeyReadTests(OneNode node)
         await node.PutAsync(key, "first");
         await node.Client.PutAsync("/v1/kv/" + key, new ByteArrayContent(value));
 
-        using HttpResponseMessage answer = await node.Client.GetAsync("/v1/kv/" + key);
+        using HttpResponseMessage response = await node.Client.GetAsync("/v1/kv/" + key);
 
-        Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
-        Assert.Equal(value, await answer.Content.ReadAsByteArrayAsync());
-        Assert.Equal("application/octet-stream", answer.Content.Headers.ContentType?.ToString());
-        long modRevision = long.Parse(answer.Headers.GetValues("RaftStore-Mod-Revision").Single());
-        Assert.Equal($"\"{modRevision}\"", answer.Headers.ETag?.ToString());
-        Assert.Equal(modRevision - 1, long.Parse(answer.Headers.GetValues("RaftStore-Create-Revision").Single()));
-        Assert.Equal("2", answer.Headers.GetValues("RaftStore-Version").Single());
-        Assert.False(answer.Headers.Contains("RaftStore-Lease"));
-        Assert.False(answer.Headers.Contains("Server"));
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+        Assert.Equal(value, await response.Content.ReadAsByteArrayAsync());
+        Assert.Equal("application/octet-stream", response.Content.Headers.ContentType?.ToString());
+        long modRevision = long.Parse(response.Headers.GetValues("RaftStore-Mod-Revision").Single());
+        Assert.Equal($"\"{modRevision}\"", response.Headers.ETag?.ToString());
+        Assert.Equal(modRevision - 1, long.Parse(response.Headers.GetValues("RaftStore-Create-Revision").Single()));
+        Assert.Equal("2", response.Headers.GetValues("RaftStore-Version").Single());
+        Assert.False(response.Headers.Contains("RaftStore-Lease"));
+        Assert.False(response.Headers.Contains("Server"));
     }
 
     [Fact]
-    public async Task Get_AnyAnswer_CarriesTheCommonHeaders()
+    public async Task Get_AnyResponse_CarriesTheCommonHeaders()
     {
         await node.PutAsync(OneNode.Key(), "x");
         foreach (string target in new[] { "/v1/kv/" + OneNode.Key(), "/v1/kv/none", "/v1/kv?limit=x", "/v1/kv", "/v1/cluster", "/v1/status", "/livez",
             "/readyz", "/metrics", "/nowhere" })
         {
-            using HttpResponseMessage answer = await node.Client.GetAsync(target);
-            Assert.True(long.Parse(answer.Headers.GetValues("RaftStore-Revision").Single()) > 0, target);
-            Assert.Equal("solo", answer.Headers.GetValues("RaftStore-Node").Single());
-            Assert.Equal("solo", answer.Headers.GetValues("RaftStore-Leader").Single());
-            Assert.True(long.Parse(answer.Headers.GetValues("RaftStore-Term").Single()) > 0, target);
+            using HttpResponseMessage response = await node.Client.GetAsync(target);
+            Assert.True(long.Parse(response.Headers.GetValues("RaftStore-Revision").Single()) > 0, target);
+            Assert.Equal("solo", response.Headers.GetValues("RaftStore-Node").Single());
+            Assert.Equal("solo", response.Headers.GetValues("RaftStore-Leader").Single());
+            Assert.True(long.Parse(response.Headers.GetValues("RaftStore-Term").Single()) > 0, target);
         }
     }
 
     [Fact]
     public async Task Get_MissingKey_Is404WithoutOutcome()
     {
-        using HttpResponseMessage answer = await node.Client.GetAsync("/v1/kv/" + OneNode.Key());
+        using HttpResponseMessage response = await node.Client.GetAsync("/v1/kv/" + OneNode.Key());
 
-        await ProblemAssert.IsAsync(ProblemType.KeyNotFound, answer);
-        Assert.Null((await OneNode.JsonAsync(answer))["outcome"]);
-        Assert.Equal("solo", (string?)(await OneNode.JsonAsync(answer))["leader"]);
+        await ProblemAssert.IsAsync(ProblemType.KeyNotFound, response);
+        Assert.Null((await OneNode.JsonAsync(response))["outcome"]);
+        Assert.Equal("solo", (string?)(await OneNode.JsonAsync(response))["leader"]);
     }
 
     [Fact]
@@ -60,10 +60,10 @@ public sealed class KeyReadTests(OneNode node)
     {
         await node.PutAsync(OneNode.Key(), "");
 
-        using HttpResponseMessage answer = await node.Client.GetAsync("/v1/kv/" + OneNode.Key());
+        using HttpResponseMessage response = await node.Client.GetAsync("/v1/kv/" + OneNode.Key());
 
-        Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
-        Assert.Equal(0, answer.Content.Headers.ContentLength);
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+        Assert.Equal(0, response.Content.Headers.ContentLength);
     }
 
     [Theory]
@@ -74,10 +74,10 @@ public sealed class KeyReadTests(OneNode node)
         string key = OneNode.Key();
         long revision = await node.PutAsync(key, "grüße");
 
-        using HttpResponseMessage answer = await node.SendAsync(HttpMethod.Get, "/v1/kv/" + key, ("Accept", accept));
+        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Get, "/v1/kv/" + key, ("Accept", accept));
 
-        JsonObject item = await OneNode.JsonAsync(answer);
-        Assert.Equal("application/json", answer.Content.Headers.ContentType?.ToString());
+        JsonObject item = await OneNode.JsonAsync(response);
+        Assert.Equal("application/json", response.Content.Headers.ContentType?.ToString());
         Assert.Equal(Convert.ToBase64String(Encoding.UTF8.GetBytes(key)), (string?)item["key"]);
         Assert.Equal(Convert.ToBase64String(Encoding.UTF8.GetBytes("grüße")), (string?)item["value"]);
         Assert.Equal(revision, (long)item["modRevision"]!);
@@ -93,9 +93,9 @@ public sealed class KeyReadTests(OneNode node)
     {
         await node.PutAsync(OneNode.Key(), "raw");
 
-        using HttpResponseMessage answer = await node.SendAsync(HttpMethod.Get, "/v1/kv/" + OneNode.Key(), ("Accept", accept));
+        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Get, "/v1/kv/" + OneNode.Key(), ("Accept", accept));
 
-        Assert.Equal("raw", await answer.Content.ReadAsStringAsync());
+        Assert.Equal("raw", await response.Content.ReadAsStringAsync());
     }
 
     [Fact]
@@ -135,11 +135,11 @@ public sealed class KeyReadTests(OneNode node)
     {
         await node.PutAsync(OneNode.Key(), "12345");
 
-        RawAnswer answer = await node.RawTargetAsync("HEAD", "/v1/kv/" + OneNode.Key());
-        RawAnswer missing = await node.RawTargetAsync("HEAD", "/v1/kv/none");
+        RawResponse response = await node.RawTargetAsync("HEAD", "/v1/kv/" + OneNode.Key());
+        RawResponse missing = await node.RawTargetAsync("HEAD", "/v1/kv/none");
 
-        Assert.Equal((200, "5", 0), (answer.Status, answer.Headers["Content-Length"], answer.Body.Length));
-        Assert.StartsWith("\"", answer.Headers["ETag"], StringComparison.Ordinal);
+        Assert.Equal((200, "5", 0), (response.Status, response.Headers["Content-Length"], response.Body.Length));
+        Assert.StartsWith("\"", response.Headers["ETag"], StringComparison.Ordinal);
         Assert.Equal((404, 0), (missing.Status, missing.Body.Length));
     }
 

@@ -68,7 +68,7 @@ public sealed class KeyWriteTests(OneNode node)
     }
 
     [Fact]
-    public async Task Put_Conditions_HoldOrAnswer412WithTheCurrentTag()
+    public async Task Put_Conditions_HoldOrReturn412WithTheCurrentTag()
     {
         string target = "/v1/kv/" + OneNode.Key();
 
@@ -98,17 +98,17 @@ public sealed class KeyWriteTests(OneNode node)
     {
         foreach (HttpMethod method in new[] { HttpMethod.Put, HttpMethod.Delete })
         {
-            using HttpResponseMessage answer = await node.SendAsync(method, "/v1/kv/" + OneNode.Key(), (header, value));
-            Assert.Contains(header, await ProblemAssert.IsAsync(ProblemType.InvalidCondition, answer), StringComparison.Ordinal);
+            using HttpResponseMessage response = await node.SendAsync(method, "/v1/kv/" + OneNode.Key(), (header, value));
+            Assert.Contains(header, await ProblemAssert.IsAsync(ProblemType.InvalidCondition, response), StringComparison.Ordinal);
         }
     }
 
     [Fact]
     public async Task Write_BothConditions_Is400()
     {
-        using HttpResponseMessage answer = await node.SendAsync(HttpMethod.Put, "/v1/kv/" + OneNode.Key(), ("If-Match", "*"), ("If-None-Match", "*"));
+        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Put, "/v1/kv/" + OneNode.Key(), ("If-Match", "*"), ("If-None-Match", "*"));
 
-        await ProblemAssert.IsAsync(ProblemType.InvalidCondition, answer);
+        await ProblemAssert.IsAsync(ProblemType.InvalidCondition, response);
     }
 
     [Fact]
@@ -118,9 +118,9 @@ public sealed class KeyWriteTests(OneNode node)
         Random.Shared.NextBytes(value);
         value[0] = 1;
 
-        using HttpResponseMessage answer = await node.Client.PutAsync("/v1/kv/" + OneNode.Key(), new ByteArrayContent(value));
+        using HttpResponseMessage response = await node.Client.PutAsync("/v1/kv/" + OneNode.Key(), new ByteArrayContent(value));
 
-        Assert.True(answer.IsSuccessStatusCode);
+        Assert.True(response.IsSuccessStatusCode);
         Assert.Equal(value, await node.Client.GetByteArrayAsync("/v1/kv/" + OneNode.Key()));
     }
 
@@ -130,10 +130,10 @@ public sealed class KeyWriteTests(OneNode node)
         string key = OneNode.Key();
         const string Chunks = "5\r\nhello\r\n1\r\n \r\n5;ext=1\r\nworld\r\n0\r\n\r\n";
 
-        RawAnswer answer = await node.RawAsync($"PUT /v1/kv/{key} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n",
+        RawResponse response = await node.RawAsync($"PUT /v1/kv/{key} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n",
             Encoding.ASCII.GetBytes(Chunks));
 
-        Assert.Equal(200, answer.Status);
+        Assert.Equal(200, response.Status);
         Assert.Equal("hello world", await node.Client.GetStringAsync("/v1/kv/" + key));
     }
 
@@ -147,9 +147,9 @@ public sealed class KeyWriteTests(OneNode node)
         { Content = new StreamContent(new MemoryStream(value)) };
         request.Headers.TransferEncodingChunked = true;
 
-        using HttpResponseMessage answer = await node.Client.SendAsync(request);
+        using HttpResponseMessage response = await node.Client.SendAsync(request);
 
-        Assert.True(answer.IsSuccessStatusCode);
+        Assert.True(response.IsSuccessStatusCode);
         Assert.Equal(value, await node.Client.GetByteArrayAsync("/v1/kv/" + OneNode.Key()));
     }
 
@@ -159,19 +159,19 @@ public sealed class KeyWriteTests(OneNode node)
         using ByteArrayContent content = new([1]);
         content.Headers.ContentEncoding.Add("gzip");
 
-        using HttpResponseMessage answer = await node.Client.PutAsync("/v1/kv/" + OneNode.Key(), content);
+        using HttpResponseMessage response = await node.Client.PutAsync("/v1/kv/" + OneNode.Key(), content);
 
-        await ProblemAssert.IsAsync(ProblemType.UnsupportedMediaType, answer);
+        await ProblemAssert.IsAsync(ProblemType.UnsupportedMediaType, response);
     }
 
     [Fact]
     public async Task Put_ManyAtOnce_AllAreStoredOnce()
     {
         string key = OneNode.Key();
-        JsonObject[] answers = await Task.WhenAll(Enumerable.Range(0, 64).Select(async number =>
+        JsonObject[] responses = await Task.WhenAll(Enumerable.Range(0, 64).Select(async number =>
             await OneNode.JsonAsync(await node.Client.PutAsync($"/v1/kv/{key}/{number}", new StringContent($"value {number}")))));
 
-        Assert.Equal(64, answers.Select(answer => (long)answer["revision"]!).Distinct().Count());
+        Assert.Equal(64, responses.Select(response => (long)response["revision"]!).Distinct().Count());
         for (int number = 0; number < 64; number++)
         {
             Assert.Equal($"value {number}", await node.Client.GetStringAsync($"/v1/kv/{key}/{number}"));
@@ -180,15 +180,15 @@ public sealed class KeyWriteTests(OneNode node)
 
     private async Task<long> HoldsAsync(HttpMethod method, string target, string header, string value)
     {
-        using HttpResponseMessage answer = await node.SendAsync(method, target, (header, value));
-        Assert.True(answer.IsSuccessStatusCode, $"{method} {header}: {value} answered {(int)answer.StatusCode}");
-        return (long)(await OneNode.JsonAsync(answer))["revision"]!;
+        using HttpResponseMessage response = await node.SendAsync(method, target, (header, value));
+        Assert.True(response.IsSuccessStatusCode, $"{method} {header}: {value} returned {(int)response.StatusCode}");
+        return (long)(await OneNode.JsonAsync(response))["revision"]!;
     }
 
     private async Task FailsAsync(HttpMethod method, string target, string header, string value, string currentTag)
     {
-        using HttpResponseMessage answer = await node.SendAsync(method, target, (header, value));
-        await ProblemAssert.IsAsync(ProblemType.ConditionFailed, answer);
-        Assert.Equal(currentTag, answer.Headers.ETag?.ToString());
+        using HttpResponseMessage response = await node.SendAsync(method, target, (header, value));
+        await ProblemAssert.IsAsync(ProblemType.ConditionFailed, response);
+        Assert.Equal(currentTag, response.Headers.ETag?.ToString());
     }
 }

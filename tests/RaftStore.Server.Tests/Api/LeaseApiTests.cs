@@ -95,10 +95,10 @@ public sealed class LeaseApiTests(OneNode node)
     {
         string[] ids = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => GrantAsync("""{"ttl":"60s"}""")));
 
-        JsonNode[] answers = await Task.WhenAll(
+        JsonNode[] responses = await Task.WhenAll(
             ids.SelectMany(id => new[] { id, id, id }).Select(id => SendAsync(HttpMethod.Post, $"/v1/leases/{id}/keepalive", HttpStatusCode.OK)));
 
-        Assert.Equal(ids.SelectMany(id => new[] { id, id, id }), answers.Select(answer => (string?)answer["id"]));
+        Assert.Equal(ids.SelectMany(id => new[] { id, id, id }), responses.Select(response => (string?)response["id"]));
     }
 
     private async Task<JsonNode> ItemAsync(string key)
@@ -118,9 +118,9 @@ public sealed class LeaseApiTests(OneNode node)
     private async Task<JsonNode> SendAsync(HttpMethod method, string target, HttpStatusCode expected)
     {
         using HttpRequestMessage request = new(method, target) { Content = method == HttpMethod.Put ? new StringContent("1") : null };
-        using HttpResponseMessage answer = await node.Client.SendAsync(request);
-        string text = await answer.Content.ReadAsStringAsync();
-        Assert.True(answer.StatusCode == expected, text);
+        using HttpResponseMessage response = await node.Client.SendAsync(request);
+        string text = await response.Content.ReadAsStringAsync();
+        Assert.True(response.StatusCode == expected, text);
         return JsonNode.Parse(text)!;
     }
 }

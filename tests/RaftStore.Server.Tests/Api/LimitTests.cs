@@ -14,27 +14,27 @@ public sealed class LimitTests(OneNode node)
     [Fact]
     public async Task Body_AnnouncedTooLongAndSentAnyway_Is413()
     {
-        RawAnswer answer = await SendHugeAsync($"Content-Length: {HundredMebibytes}\r\n", chunked: false);
+        RawResponse response = await SendHugeAsync($"Content-Length: {HundredMebibytes}\r\n", chunked: false);
 
-        ProblemAssert.Is(ProblemType.ValueTooLarge, answer, isWrite: true);
+        ProblemAssert.Is(ProblemType.ValueTooLarge, response, isWrite: true);
         Assert.Equal(404, (int)(await node.Client.GetAsync("/v1/kv/huge")).StatusCode);
     }
 
     [Fact]
     public async Task Body_ChunkedTooLongAndSentAnyway_Is413()
     {
-        RawAnswer answer = await SendHugeAsync("Transfer-Encoding: chunked\r\n", chunked: true);
+        RawResponse response = await SendHugeAsync("Transfer-Encoding: chunked\r\n", chunked: true);
 
-        ProblemAssert.Is(ProblemType.ValueTooLarge, answer, isWrite: true);
+        ProblemAssert.Is(ProblemType.ValueTooLarge, response, isWrite: true);
         Assert.Equal(404, (int)(await node.Client.GetAsync("/v1/kv/huge")).StatusCode);
     }
 
     [Fact]
     public async Task Body_OneByteTooLong_Is413AndKeepsTheConnection()
     {
-        using HttpResponseMessage answer = await node.Client.PutAsync("/v1/kv/over", new ByteArrayContent(new byte[OneNode.MaxValueBytes + 1]));
+        using HttpResponseMessage response = await node.Client.PutAsync("/v1/kv/over", new ByteArrayContent(new byte[OneNode.MaxValueBytes + 1]));
 
-        Assert.Contains($"{OneNode.MaxValueBytes}", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, answer), StringComparison.Ordinal);
+        Assert.Contains($"{OneNode.MaxValueBytes}", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, response), StringComparison.Ordinal);
         await node.PutAsync("over", "fits");
     }
 
@@ -42,10 +42,10 @@ public sealed class LimitTests(OneNode node)
     [Fact]
     public async Task Body_ExpectContinue_Is413WithoutSendingIt()
     {
-        RawAnswer answer = await node.RawAsync(
+        RawResponse response = await node.RawAsync(
             $"PUT /v1/kv/expect HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: {HundredMebibytes}\r\n\r\n");
 
-        ProblemAssert.Is(ProblemType.ValueTooLarge, answer, isWrite: true);
+        ProblemAssert.Is(ProblemType.ValueTooLarge, response, isWrite: true);
     }
 
     [Fact]
@@ -67,16 +67,16 @@ public sealed class LimitTests(OneNode node)
     [InlineData("GET", "/v1/kv?prefix=body")]
     public async Task Body_WhereNotAllowed_Is400(string method, string target)
     {
-        RawAnswer answer = await node.RawAsync($"{method} {target} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{{}}");
+        RawResponse response = await node.RawAsync($"{method} {target} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{{}}");
 
-        ProblemAssert.Is(ProblemType.InvalidRequest, answer, isWrite: method == "DELETE");
+        ProblemAssert.Is(ProblemType.InvalidRequest, response, isWrite: method == "DELETE");
     }
 
     [Fact]
     public async Task Headers_TooLong_Are431()
     {
-        RawAnswer one = await node.RawAsync($"GET /livez HTTP/1.1\r\nHost: localhost\r\nX: {new string('x', 33 << 10)}\r\n\r\n");
-        RawAnswer many = await node.RawAsync(
+        RawResponse one = await node.RawAsync($"GET /livez HTTP/1.1\r\nHost: localhost\r\nX: {new string('x', 33 << 10)}\r\n\r\n");
+        RawResponse many = await node.RawAsync(
             $"GET /livez HTTP/1.1\r\nHost: localhost\r\n{string.Concat(Enumerable.Range(0, 120).Select(number => $"X{number}: y\r\n"))}\r\n");
 
         Assert.Equal((431, 0), (one.Status, one.Body.Length));
@@ -100,15 +100,15 @@ public sealed class LimitTests(OneNode node)
     [InlineData("", true)]
     public async Task HostHeader_NotInTheList_IsRefused(string host, bool allowed)
     {
-        RawAnswer answer = await node.RawAsync($"PUT /v1/kv/host HTTP/1.1\r\nHost: {host}\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx");
+        RawResponse response = await node.RawAsync($"PUT /v1/kv/host HTTP/1.1\r\nHost: {host}\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx");
 
         if (allowed)
         {
-            Assert.Equal(200, answer.Status);
+            Assert.Equal(200, response.Status);
         }
         else
         {
-            ProblemAssert.Is(ProblemType.HostNotAllowed, answer, isWrite: true);
+            ProblemAssert.Is(ProblemType.HostNotAllowed, response, isWrite: true);
         }
     }
 
@@ -152,19 +152,19 @@ public sealed class LimitTests(OneNode node)
     }
 
     [Fact]
-    public async Task Answers_ToAnotherOrigin_AllowNoCors()
+    public async Task Responses_ToAnotherOrigin_AllowNoCors()
     {
-        using HttpResponseMessage answer = await node.SendAsync(HttpMethod.Options, "/v1/kv/x", ("Origin", "http://evil.example"),
+        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Options, "/v1/kv/x", ("Origin", "http://evil.example"),
             ("Access-Control-Request-Method", "PUT"));
 
-        await ProblemAssert.IsAsync(ProblemType.MethodNotAllowed, answer);
-        Assert.DoesNotContain(answer.Headers, header => header.Key.StartsWith("Access-Control", StringComparison.OrdinalIgnoreCase));
+        await ProblemAssert.IsAsync(ProblemType.MethodNotAllowed, response);
+        Assert.DoesNotContain(response.Headers, header => header.Key.StartsWith("Access-Control", StringComparison.OrdinalIgnoreCase));
     }
 
     private async Task<long> RevisionAsync()
         => long.Parse((await node.Client.GetAsync("/v1/status")).Headers.GetValues("RaftStore-Revision").Single(), CultureInfo.InvariantCulture);
 
-    private async Task<RawAnswer> SendHugeAsync(string lengthHeader, bool chunked)
+    private async Task<RawResponse> SendHugeAsync(string lengthHeader, bool chunked)
     {
         using TcpClient client = new();
         await client.ConnectAsync(node.BaseAddress.Host, node.BaseAddress.Port);

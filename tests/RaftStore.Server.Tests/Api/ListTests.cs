@@ -142,11 +142,11 @@ public sealed class ListTests(OneNode node)
             await Task.WhenAll(some.Select(key => node.PutAsync(key, key)));
         }
 
-        using HttpResponseMessage answer = await node.SendAsync(HttpMethod.Get,
+        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Get,
             $"/v1/kv?prefix={prefix}&encoding=utf8&reverse={(reverse ? "true" : "false")}", ("Accept", "application/x-ndjson"));
-        string text = await answer.Content.ReadAsStringAsync();
+        string text = await response.Content.ReadAsStringAsync();
 
-        Assert.Equal("application/x-ndjson", answer.Content.Headers.ContentType?.ToString());
+        Assert.Equal("application/x-ndjson", response.Content.Headers.ContentType?.ToString());
         Assert.EndsWith("\n", text, StringComparison.Ordinal);
         Assert.Equal(reverse ? keys.Reverse() : keys,
             text.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => (string?)JsonNode.Parse(line)!["value"]));
@@ -159,7 +159,7 @@ public sealed class ListTests(OneNode node)
 
         using HttpResponseMessage two = await node.SendAsync(HttpMethod.Get, $"/v1/kv?prefix={prefix}&limit=2", ("Accept", "application/x-ndjson"));
         using HttpResponseMessage none = await node.SendAsync(HttpMethod.Get, $"/v1/kv?prefix={prefix}x", ("Accept", "application/x-ndjson"));
-        RawAnswer head = await node.RawAsync(
+        RawResponse head = await node.RawAsync(
             $"HEAD /v1/kv?prefix={prefix} HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson\r\nConnection: close\r\n\r\n");
 
         Assert.Equal(2, (await two.Content.ReadAsStringAsync()).Count(symbol => symbol == '\n'));
@@ -170,9 +170,9 @@ public sealed class ListTests(OneNode node)
     [Fact]
     public async Task List_Stale_ReportsItsAge()
     {
-        using HttpResponseMessage answer = await node.Client.GetAsync("/v1/kv?prefix=none&consistency=stale");
+        using HttpResponseMessage response = await node.Client.GetAsync("/v1/kv?prefix=none&consistency=stale");
 
-        Assert.InRange(long.Parse(answer.Headers.GetValues("RaftStore-Staleness-Ms").Single()), 0, 60_000);
+        Assert.InRange(long.Parse(response.Headers.GetValues("RaftStore-Staleness-Ms").Single()), 0, 60_000);
     }
 
     [Fact]
@@ -245,9 +245,9 @@ public sealed class ListTests(OneNode node)
 
     private async Task<JsonObject> ListAsync(string query)
     {
-        using HttpResponseMessage answer = await node.Client.GetAsync("/v1/kv?" + query);
-        Assert.True(answer.IsSuccessStatusCode, await answer.Content.ReadAsStringAsync());
-        return await OneNode.JsonAsync(answer);
+        using HttpResponseMessage response = await node.Client.GetAsync("/v1/kv?" + query);
+        Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
+        return await OneNode.JsonAsync(response);
     }
 
     private static string[] Keys(JsonObject page) => [.. page["items"]!.AsArray().Select(item => (string)item!["key"]!)];

@@ -22,9 +22,9 @@ public sealed class LockApiTests(OneNode node)
         Task<HttpResponseMessage> waiting = PostAsync(target, """{"ttl":"60s","wait":"60s","owner":"two"}""");
         await WaitingAsync(target, 1);
 
-        using HttpResponseMessage impatient = await PostAsync(target, """{"wait":"10ms","owner":"three"}""");
-        Assert.Equal("one", (string?)JsonNode.Parse(await impatient.Content.ReadAsStringAsync())!["owner"]);
-        await ProblemAssert.IsAsync(ProblemType.LockHeld, impatient);
+        using HttpResponseMessage timedOut = await PostAsync(target, """{"wait":"10ms","owner":"three"}""");
+        Assert.Equal("one", (string?)JsonNode.Parse(await timedOut.Content.ReadAsStringAsync())!["owner"]);
+        await ProblemAssert.IsAsync(ProblemType.LockHeld, timedOut);
         await ProblemAssert.IsAsync(ProblemType.LockHeld, await node.SendAsync(HttpMethod.Delete, $"{target}?token=1"));
         await OkAsync(node.SendAsync(HttpMethod.Delete, $"{target}?token={first["token"]}"));
 
@@ -206,11 +206,11 @@ public sealed class LockApiTests(OneNode node)
     public async Task Lock_MalformedBody_Is400SayingWhy(string body, string why) =>
         Assert.Contains(why, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await PostAsync("/v1/locks/x", body)), StringComparison.Ordinal);
 
-    private static async Task<JsonNode> OkAsync(Task<HttpResponseMessage> answering)
+    private static async Task<JsonNode> OkAsync(Task<HttpResponseMessage> pending)
     {
-        using HttpResponseMessage answer = await answering;
-        string text = await answer.Content.ReadAsStringAsync();
-        Assert.True(answer.StatusCode == HttpStatusCode.OK, text);
+        using HttpResponseMessage response = await pending;
+        string text = await response.Content.ReadAsStringAsync();
+        Assert.True(response.StatusCode == HttpStatusCode.OK, text);
         return JsonNode.Parse(text)!;
     }
 

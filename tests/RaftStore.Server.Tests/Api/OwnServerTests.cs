@@ -19,9 +19,9 @@ public sealed class OwnServerTests
         await TestServer.UntilAsync(
             async () =>
             {
-                HttpResponseMessage[] answers = await Task.WhenAll(
+                HttpResponseMessage[] responses = await Task.WhenAll(
                     Enumerable.Range(0, 8).Select(_ => server.Client.PutAsync("/v1/kv/x", new StringContent("x"))));
-                limited = Array.Find(answers, answer => answer.StatusCode == HttpStatusCode.TooManyRequests);
+                limited = Array.Find(responses, response => response.StatusCode == HttpStatusCode.TooManyRequests);
                 return limited is not null;
             },
             "eight requests at once exceed three a second");
@@ -63,9 +63,9 @@ public sealed class OwnServerTests
     {
         await using TestServer server = await TestServer.StartReadyAsync(("allowed-hosts", "*"));
 
-        RawAnswer answer = await RawHttp.SendAsync(server.BaseAddress, "GET /livez HTTP/1.1\r\nHost: anything.example\r\nConnection: close\r\n\r\n", []);
+        RawResponse response = await RawHttp.SendAsync(server.BaseAddress, "GET /livez HTTP/1.1\r\nHost: anything.example\r\nConnection: close\r\n\r\n", []);
 
-        Assert.Equal(200, answer.Status);
+        Assert.Equal(200, response.Status);
     }
 
     [Fact]
@@ -73,8 +73,8 @@ public sealed class OwnServerTests
     {
         await using TestServer server = await TestServer.StartReadyAsync(("advertise", "http://told.example:80"));
 
-        RawAnswer told = await RawHttp.SendAsync(server.BaseAddress, "GET /v1/kv HTTP/1.1\r\nHost: told.example\r\nConnection: close\r\n\r\n", []);
-        RawAnswer other = await RawHttp.SendAsync(server.BaseAddress, "GET /v1/kv HTTP/1.1\r\nHost: other.example\r\nConnection: close\r\n\r\n", []);
+        RawResponse told = await RawHttp.SendAsync(server.BaseAddress, "GET /v1/kv HTTP/1.1\r\nHost: told.example\r\nConnection: close\r\n\r\n", []);
+        RawResponse other = await RawHttp.SendAsync(server.BaseAddress, "GET /v1/kv HTTP/1.1\r\nHost: other.example\r\nConnection: close\r\n\r\n", []);
 
         Assert.Equal(200, told.Status);
         ProblemAssert.Is(ProblemType.HostNotAllowed, other, isWrite: false);
@@ -96,7 +96,7 @@ public sealed class OwnServerTests
     }
 
     [Fact]
-    public async Task Answer_UnreadAfterMuchWasSent_IsCutOff()
+    public async Task Response_UnreadAfterMuchWasSent_IsCutOff()
     {
         await using TestServer server = await TestServer.StartReadyAsync();
         for (int i = 0; i < 20; i++)

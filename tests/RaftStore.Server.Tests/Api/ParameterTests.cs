@@ -86,10 +86,10 @@ public sealed class ParameterTests(OneNode node)
     [InlineData("POST", "/metrics", "GET, HEAD")]
     public async Task Method_NotAllowed_Is405WithAllow(string method, string target, string allow)
     {
-        RawAnswer answer = await node.RawTargetAsync(method, target);
+        RawResponse response = await node.RawTargetAsync(method, target);
 
-        ProblemAssert.Is(ProblemType.MethodNotAllowed, answer, isWrite: true);
-        Assert.Equal(allow, answer.Headers["Allow"]);
+        ProblemAssert.Is(ProblemType.MethodNotAllowed, response, isWrite: true);
+        Assert.Equal(allow, response.Headers["Allow"]);
     }
 
     [Fact]

@@ -27,9 +27,9 @@ public sealed class RawTargetTests(OneNode node)
     [InlineData("raw-%e2%82%ac;x:@!$'()*,", "raw-€;x:@!$'()*,")]
     public async Task Key_InThePath_IsDecodedExactlyOnce(string encoded, string key)
     {
-        RawAnswer put = await node.RawTargetAsync("PUT", "/v1/kv/" + encoded, body: key.Length.ToString());
-        RawAnswer byBase64 = await node.RawTargetAsync("GET", "/v1/kv?key64=" + Base64Url.EncodeToString(Encoding.UTF8.GetBytes(key)));
-        RawAnswer byPath = await node.RawTargetAsync("GET", "/v1/kv/" + encoded);
+        RawResponse put = await node.RawTargetAsync("PUT", "/v1/kv/" + encoded, body: key.Length.ToString());
+        RawResponse byBase64 = await node.RawTargetAsync("GET", "/v1/kv?key64=" + Base64Url.EncodeToString(Encoding.UTF8.GetBytes(key)));
+        RawResponse byPath = await node.RawTargetAsync("GET", "/v1/kv/" + encoded);
 
         Assert.Equal(200, put.Status);
         Assert.Equal(key.Length.ToString(), byBase64.Text);
@@ -64,8 +64,8 @@ public sealed class RawTargetTests(OneNode node)
         byte[] key = [.. "zero"u8, 0, 1];
         string target = "/v1/kv?key64=" + Base64Url.EncodeToString(key);
 
-        RawAnswer plain = await node.RawTargetAsync("PUT", "/v1/kv/zero%00%01", "x");
-        RawAnswer put = await node.RawTargetAsync("PUT", target, "zero");
+        RawResponse plain = await node.RawTargetAsync("PUT", "/v1/kv/zero%00%01", "x");
+        RawResponse put = await node.RawTargetAsync("PUT", target, "zero");
 
         Assert.Equal(400, plain.Status);
         Assert.Equal(200, put.Status);
@@ -159,8 +159,8 @@ public sealed class RawTargetTests(OneNode node)
         string query = $"start={start}&end={start}z";
         string filler = new('&', (32 << 10) - "GET /v1/kv? HTTP/1.1\r\n".Length - query.Length);
 
-        RawAnswer full = await node.RawTargetAsync("GET", $"/v1/kv?{query}{filler}");
-        RawAnswer over = await node.RawTargetAsync("GET", $"/v1/kv?{query}{filler}&");
+        RawResponse full = await node.RawTargetAsync("GET", $"/v1/kv?{query}{filler}");
+        RawResponse over = await node.RawTargetAsync("GET", $"/v1/kv?{query}{filler}&");
 
         Assert.Equal(200, full.Status);
         Assert.Equal(414, over.Status);
@@ -171,11 +171,11 @@ public sealed class RawTargetTests(OneNode node)
     {
         await node.PutAsync("absolute", "form");
 
-        RawAnswer answer = await node.RawAsync(
+        RawResponse response = await node.RawAsync(
             "GET http://localhost/v1/kv/absolute?consistency=stale HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-        RawAnswer bare = await node.RawAsync("GET http://localhost HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+        RawResponse bare = await node.RawAsync("GET http://localhost HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
 
-        Assert.Equal((200, "form"), (answer.Status, answer.Text));
+        Assert.Equal((200, "form"), (response.Status, response.Text));
         Assert.Equal(404, bare.Status);
     }
 

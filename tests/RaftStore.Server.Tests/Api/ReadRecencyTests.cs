@@ -5,22 +5,22 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
-/// <summary><c>min_revision</c> and <c>max_staleness</c>, and caching of answers.</summary>
+/// <summary><c>min_revision</c> and <c>max_staleness</c>, and caching of responses.</summary>
 [Collection(OneNodeCollection.Name)]
 public sealed class ReadRecencyTests(OneNode node)
 {
     [Theory]
     [InlineData("linearizable")]
     [InlineData("stale")]
-    public async Task Get_MinRevisionReached_IsAnsweredAtOnce(string consistency)
+    public async Task Get_MinRevisionReached_GetsAResponseAtOnce(string consistency)
     {
         string key = OneNode.Key() + consistency;
         long revision = await node.PutAsync(key, "x");
 
-        using HttpResponseMessage answer = await node.Client.GetAsync($"/v1/kv/{key}?consistency={consistency}&min_revision={revision}");
+        using HttpResponseMessage response = await node.Client.GetAsync($"/v1/kv/{key}?consistency={consistency}&min_revision={revision}");
 
-        Assert.Equal("x", await answer.Content.ReadAsStringAsync());
-        Assert.True(RevisionOf(answer) >= revision);
+        Assert.Equal("x", await response.Content.ReadAsStringAsync());
+        Assert.True(RevisionOf(response) >= revision);
     }
 
     [Theory]
@@ -35,13 +35,13 @@ public sealed class ReadRecencyTests(OneNode node)
         long written = revision;
         for (int i = 0; i < 3 || !read.IsCompleted; i++)
         {
-            Assert.False(read.IsCompleted && written < revision + 3, $"answered at {written}");
+            Assert.False(read.IsCompleted && written < revision + 3, $"responded at {written}");
             written = await node.PutAsync(key, $"{i}");
         }
 
-        using HttpResponseMessage answer = await read;
-        Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
-        Assert.True(RevisionOf(answer) >= revision + 3);
+        using HttpResponseMessage response = await read;
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+        Assert.True(RevisionOf(response) >= revision + 3);
     }
 
     [Fact]
@@ -50,14 +50,14 @@ public sealed class ReadRecencyTests(OneNode node)
         await using TestServer server = await TestServer.StartReadyAsync(("name", "patient"), ("request-timeout", "300ms"));
         foreach (string consistency in new[] { "linearizable", "stale" })
         {
-            using HttpResponseMessage answer = await server.Client.GetAsync($"/v1/kv/x?consistency={consistency}&min_revision=1000000");
+            using HttpResponseMessage response = await server.Client.GetAsync($"/v1/kv/x?consistency={consistency}&min_revision=1000000");
 
-            Assert.Contains("1000000", await ProblemAssert.IsAsync(ProblemType.Timeout, answer), StringComparison.Ordinal);
+            Assert.Contains("1000000", await ProblemAssert.IsAsync(ProblemType.Timeout, response), StringComparison.Ordinal);
         }
     }
 
     [Fact]
-    public async Task Get_ManyWaitingForOneRevision_AreAllAnswered()
+    public async Task Get_ManyWaitingForOneRevision_AllGetAResponse()
     {
         string key = OneNode.Key();
         long revision = await node.PutAsync(key, "before");
@@ -70,20 +70,20 @@ public sealed class ReadRecencyTests(OneNode node)
 
         for (int i = 0; i < reads.Length; i++)
         {
-            using HttpResponseMessage answer = await reads[i];
-            Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
-            Assert.True(RevisionOf(answer) >= revision + 1 + (i % 5));
+            using HttpResponseMessage response = await reads[i];
+            Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+            Assert.True(RevisionOf(response) >= revision + 1 + (i % 5));
         }
     }
 
     [Fact]
-    public async Task Get_WithinMaxStaleness_IsAnswered()
+    public async Task Get_WithinMaxStaleness_GetsAResponse()
     {
         await node.PutAsync(OneNode.Key(), "x");
 
-        using HttpResponseMessage answer = await node.Client.GetAsync($"/v1/kv/{OneNode.Key()}?consistency=stale&max_staleness=1h");
+        using HttpResponseMessage response = await node.Client.GetAsync($"/v1/kv/{OneNode.Key()}?consistency=stale&max_staleness=1h");
 
-        Assert.Equal("x", await answer.Content.ReadAsStringAsync());
+        Assert.Equal("x", await response.Content.ReadAsStringAsync());
     }
 
     [Fact]
@@ -96,11 +96,11 @@ public sealed class ReadRecencyTests(OneNode node)
         using HttpResponseMessage json = await node.SendAsync(HttpMethod.Get, target, ("If-None-Match", $"\"{revision}\""), ("Accept", "application/json"));
         using HttpResponseMessage stale = await node.SendAsync(HttpMethod.Get, target + "?consistency=stale", ("If-None-Match", $"\"{revision}\""));
 
-        foreach (HttpResponseMessage answer in new[] { head, json, stale })
+        foreach (HttpResponseMessage response in new[] { head, json, stale })
         {
-            Assert.Equal((HttpStatusCode.NotModified, $"\"{revision}\""), (answer.StatusCode, answer.Headers.ETag?.ToString()));
-            Assert.True(RevisionOf(answer) >= revision);
-            Assert.Empty(await answer.Content.ReadAsByteArrayAsync());
+            Assert.Equal((HttpStatusCode.NotModified, $"\"{revision}\""), (response.StatusCode, response.Headers.ETag?.ToString()));
+            Assert.True(RevisionOf(response) >= revision);
+            Assert.Empty(await response.Content.ReadAsByteArrayAsync());
         }
     }
 
@@ -111,11 +111,11 @@ public sealed class ReadRecencyTests(OneNode node)
     [InlineData("\"x\"")]
     public async Task Get_IfNoneMatchMalformed_Is400(string tag)
     {
-        using HttpResponseMessage answer = await node.SendAsync(HttpMethod.Get, "/v1/kv/" + OneNode.Key(), ("If-None-Match", tag));
+        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Get, "/v1/kv/" + OneNode.Key(), ("If-None-Match", tag));
 
-        await ProblemAssert.IsAsync(ProblemType.InvalidCondition, answer);
+        await ProblemAssert.IsAsync(ProblemType.InvalidCondition, response);
     }
 
-    private static long RevisionOf(HttpResponseMessage answer)
-        => long.Parse(answer.Headers.GetValues("RaftStore-Revision").Single(), CultureInfo.InvariantCulture);
+    private static long RevisionOf(HttpResponseMessage response)
+        => long.Parse(response.Headers.GetValues("RaftStore-Revision").Single(), CultureInfo.InvariantCulture);
 }

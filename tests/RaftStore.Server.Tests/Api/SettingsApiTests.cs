@@ -30,35 +30,35 @@ public sealed class SettingsApiTests : IAsyncLifetime
 
         Assert.Equal(Fresh, await _server.Client.GetStringAsync(Path));
         Assert.Equal(Fresh, await _server.Client.GetStringAsync(Path + "?consistency=stale"));
-        using HttpResponseMessage answer = await _server.Client.GetAsync(Path);
-        Assert.Equal("application/json", answer.Content.Headers.ContentType?.ToString());
-        Assert.True(answer.Headers.Contains("RaftStore-Revision"));
+        using HttpResponseMessage response = await _server.Client.GetAsync(Path);
+        Assert.Equal("application/json", response.Content.Headers.ContentType?.ToString());
+        Assert.True(response.Headers.Contains("RaftStore-Revision"));
     }
 
     [Fact]
     public async Task Patch_SomeSettings_ChangesOnlyThose()
     {
-        using HttpResponseMessage answer = await PatchAsync("""{"historyAge":"90s","keyBytesMax":8}""");
+        using HttpResponseMessage response = await PatchAsync("""{"historyAge":"90s","keyBytesMax":8}""");
 
-        Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
-        JsonObject settings = await OneNode.JsonAsync(answer);
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+        JsonObject settings = await OneNode.JsonAsync(response);
         Assert.Equal(("90s", 8, 25), ((string?)settings["historyAge"], (int)settings["keyBytesMax"]!, (int)settings["historyPercent"]!));
         Assert.Equal(settings.ToJsonString(), await _server.Client.GetStringAsync(Path));
-        Assert.Equal("1", answer.Headers.GetValues("RaftStore-Revision").Single());
+        Assert.Equal("1", response.Headers.GetValues("RaftStore-Revision").Single());
         await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, await PutAsync("ninebytes", 1));
         Assert.Equal(HttpStatusCode.OK, (await PutAsync("eightbyt", 1)).StatusCode);
     }
 
     [Fact]
-    public async Task Patch_AfterACompaction_AnswersWithTheSettings()
+    public async Task Patch_AfterACompaction_RespondsWithTheSettings()
     {
         await PutAsync("a", 1);
         await PutAsync("a", 1);
         (await _server.Client.PostAsync("/v1/compact", new StringContent("""{"revision":2}""", Encoding.UTF8, "application/json"))).EnsureSuccessStatusCode();
 
-        using HttpResponseMessage answer = await PatchAsync("""{"rangeKeysMax":6000}""");
+        using HttpResponseMessage response = await PatchAsync("""{"rangeKeysMax":6000}""");
 
-        Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
     }
 
     [Theory]

@@ -34,13 +34,13 @@ public sealed class SnapshotTests(OneNode node) : IDisposable
                 written.Add(await node.PutAsync(key, value), value);
             }
         });
-        using HttpResponseMessage answer = await node.Client.GetAsync("/v1/snapshot");
-        byte[] bytes = await answer.Content.ReadAsByteArrayAsync();
+        using HttpResponseMessage response = await node.Client.GetAsync("/v1/snapshot");
+        byte[] bytes = await response.Content.ReadAsByteArrayAsync();
         await enough.CancelAsync();
         await writing;
 
-        Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
-        long revision = long.Parse(answer.Headers.GetValues("RaftStore-Revision").Single(), CultureInfo.InvariantCulture);
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+        long revision = long.Parse(response.Headers.GetValues("RaftStore-Revision").Single(), CultureInfo.InvariantCulture);
         await File.WriteAllBytesAsync(_path, bytes);
         PosixFileSystem files = new();
         BackupFile snapshot = BackupFile.Check(files, _path);
@@ -50,7 +50,7 @@ public sealed class SnapshotTests(OneNode node) : IDisposable
         Assert.Equal("solo", Assert.Single(snapshot.Metadata.Configuration.Voters).Name);
         Assert.True(view.TryGet(Encoding.UTF8.GetBytes(key), revision, out KvItem item));
         Assert.Equal(written.GetValueOrDefault(item.ModRevision, "before"), Encoding.UTF8.GetString(item.Value.Span));
-        Assert.Equal($"attachment; filename=\"{snapshot.Cluster}-{revision}.snap\"", answer.Content.Headers.ContentDisposition?.ToString());
+        Assert.Equal($"attachment; filename=\"{snapshot.Cluster}-{revision}.snap\"", response.Content.Headers.ContentDisposition?.ToString());
     }
 
     [Theory]
@@ -60,11 +60,11 @@ public sealed class SnapshotTests(OneNode node) : IDisposable
     {
         long revision = await node.PutAsync(OneNode.Key(), "x");
 
-        RawAnswer answer = await node.RawTargetAsync(method, target);
+        RawResponse response = await node.RawTargetAsync(method, target);
 
-        Assert.Equal(200, answer.Status);
-        Assert.True(long.Parse(answer.Headers["RaftStore-Revision"], CultureInfo.InvariantCulture) >= revision);
-        Assert.Equal(method == "HEAD", answer.Body.Length == 0);
+        Assert.Equal(200, response.Status);
+        Assert.True(long.Parse(response.Headers["RaftStore-Revision"], CultureInfo.InvariantCulture) >= revision);
+        Assert.Equal(method == "HEAD", response.Body.Length == 0);
     }
 
     [Fact]

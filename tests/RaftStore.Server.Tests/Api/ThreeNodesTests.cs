@@ -83,10 +83,10 @@ public sealed class ThreeNodesTests
             """;
         foreach ((TestServer server, int count) in all.Select((server, index) => (server, index + 1)))
         {
-            using HttpResponseMessage answer = await server.Client.PostAsync(
+            using HttpResponseMessage response = await server.Client.PostAsync(
                 "/v1/txn?explain=true", new StringContent(Body, System.Text.Encoding.UTF8, "application/json"));
-            Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
-            JsonObject json = await OneNode.JsonAsync(answer);
+            Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+            JsonObject json = await OneNode.JsonAsync(response);
             JsonNode responses = json["responses"]!;
             JsonNode read = count <= 2 ? responses[1]!["txn"]!["responses"]![0]! : responses[0]!;
             Assert.Equal((count <= 2, Math.Min(count, 2)), ((bool)json["succeeded"]!, (int)read["get"]!["items"]![0]!["version"]!));

@@ -16,7 +16,7 @@ public sealed class TransactionApiTests(OneNode node)
         string key = OneNode.Key();
         long before = await node.PutAsync(key + "/a", "old");
 
-        JsonObject answer = await TransactAsync($$$"""
+        JsonObject response = await TransactAsync($$$"""
             {"encoding":"utf8","success":[
               {"put":{"key":"{{{key}}}/b","value":"1"}},
               {"put":{"key":"{{{key}}}/a","value":"2","prev":true}},
@@ -25,8 +25,8 @@ public sealed class TransactionApiTests(OneNode node)
               {"delete":{"key":"{{{key}}}/missing"}}]}
             """);
 
-        Assert.Equal((true, before + 1), ((bool)answer["succeeded"]!, (long)answer["revision"]!));
-        JsonArray responses = answer["responses"]!.AsArray();
+        Assert.Equal((true, before + 1), ((bool)response["succeeded"]!, (long)response["revision"]!));
+        JsonArray responses = response["responses"]!.AsArray();
         Assert.Equal("""{"put":{"version":1}}""", responses[0]!.ToJsonString());
         Assert.Equal((2, "old"), ((int)responses[1]!["put"]!["version"]!, (string?)responses[1]!["put"]!["prev"]!["value"]));
         Assert.Equal(["2", "1"], ValuesOf(responses[2]!["get"]!["items"]!));
@@ -56,12 +56,12 @@ public sealed class TransactionApiTests(OneNode node)
 
         foreach ((string compare, bool holds) in cases)
         {
-            JsonObject answer = await TransactAsync($$$"""
+            JsonObject response = await TransactAsync($$$"""
                 {"encoding":"utf8","compare":[{"key":"{{{key}}}",{{{compare}}}}],
                  "success":[{"put":{"key":"{{{key}}}/branch","value":"success"}}],"failure":[{"put":{"key":"{{{key}}}/branch","value":"failure"}}]}
                 """);
 
-            Assert.True(holds == (bool)answer["succeeded"]!, compare);
+            Assert.True(holds == (bool)response["succeeded"]!, compare);
             Assert.Equal(holds ? "success" : "failure", await node.Client.GetStringAsync($"/v1/kv/{key}/branch"));
         }
     }
@@ -88,13 +88,13 @@ public sealed class TransactionApiTests(OneNode node)
         string key = OneNode.Key();
         string isMissing = $$$"""{"key":"{{{key}}}","target":"exists","op":"=","value":false}""";
 
-        JsonObject answer = await TransactAsync($$$"""
+        JsonObject response = await TransactAsync($$$"""
             {"encoding":"utf8","success":[{"put":{"key":"{{{key}}}","value":"1"}},
               {"txn":{"compare":[{{{isMissing}}}],"success":[{"put":{"key":"{{{key}}}/in","value":"2"}}],"failure":[{"get":{"key":"{{{key}}}"}}]}}]}
             """);
 
-        JsonNode nested = answer["responses"]![1]!["txn"]!;
-        Assert.Equal((true, (long)answer["revision"]!), ((bool)nested["succeeded"]!, (long)nested["revision"]!));
+        JsonNode nested = response["responses"]![1]!["txn"]!;
+        Assert.Equal((true, (long)response["revision"]!), ((bool)nested["succeeded"]!, (long)nested["revision"]!));
         Assert.Equal(1, (int)nested["responses"]![0]!["put"]!["version"]!);
         Assert.Equal("2", await node.Client.GetStringAsync($"/v1/kv/{key}/in"));
     }
@@ -129,12 +129,12 @@ public sealed class TransactionApiTests(OneNode node)
             await node.PutAsync(key + end, end);
         }
 
-        JsonObject answer = await TransactAsync($$$"""
+        JsonObject response = await TransactAsync($$$"""
             {"encoding":"utf8","success":[{"delete":{"key":"{{{key}}}x","prev":true}},{"delete":{"start":"{{{key}}}1","end":"{{{key}}}3","prev":true}},
               {"delete":{"prefix":"{{{key}}}none","prev":true}}]}
             """);
 
-        JsonNode[] deletes = [.. answer["responses"]!.AsArray().Select(response => response!["delete"]!)];
+        JsonNode[] deletes = [.. response["responses"]!.AsArray().Select(part => part!["delete"]!)];
         Assert.Equal([1, 2, 0], deletes.Select(delete => (int)delete["deleted"]!));
         Assert.Equal(["x", "1,2", ""], deletes.Select(delete => string.Join(',', ValuesOf(delete["prev"]!))));
         Assert.Equal(HttpStatusCode.NotFound, (await node.Client.GetAsync("/v1/kv/" + key + "x")).StatusCode);
@@ -145,10 +145,10 @@ public sealed class TransactionApiTests(OneNode node)
     {
         string key = Convert.ToBase64String([.. Encoding.UTF8.GetBytes(OneNode.Key()), 0, 0xFF]);
 
-        JsonObject answer = await TransactAsync($$$"""{"success":[{"put":{"key":"{{{key}}}","value":"/wA="}},{"get":{"key":"{{{key}}}"}}]}""");
+        JsonObject response = await TransactAsync($$$"""{"success":[{"put":{"key":"{{{key}}}","value":"/wA="}},{"get":{"key":"{{{key}}}"}}]}""");
         JsonObject plain = await TransactAsync($$$"""{"encoding":"utf8","success":[{"get":{"prefix":"{{{OneNode.Key()}}}"}}]}""");
 
-        JsonNode item = answer["responses"]![1]!["get"]!["items"]![0]!;
+        JsonNode item = response["responses"]![1]!["get"]!["items"]![0]!;
         Assert.Equal((key, "/wA=", null), ((string?)item["key"], (string?)item["value"], (string?)item["encoding"]));
         Assert.Equal("base64", (string?)plain["responses"]![0]!["get"]!["items"]![0]!["encoding"]);
     }
@@ -160,12 +160,12 @@ public sealed class TransactionApiTests(OneNode node)
         long revision = await node.PutAsync(key, "1");
         long before = await AppliedIndexAsync();
 
-        JsonObject answer = await TransactAsync($$$"""
+        JsonObject response = await TransactAsync($$$"""
             {"encoding":"utf8","compare":[{"key":"{{{key}}}","target":"exists","op":"=","value":true}],"success":[{"get":{"key":"{{{key}}}"}}]}
             """);
 
-        Assert.Equal((true, revision), ((bool)answer["succeeded"]!, (long)answer["revision"]!));
-        Assert.Equal(["1"], ValuesOf(answer["responses"]![0]!["get"]!["items"]!));
+        Assert.Equal((true, revision), ((bool)response["succeeded"]!, (long)response["revision"]!));
+        Assert.Equal(["1"], ValuesOf(response["responses"]![0]!["get"]!["items"]!));
         Assert.Equal(before, await AppliedIndexAsync());
     }
 
@@ -236,16 +236,16 @@ public sealed class TransactionApiTests(OneNode node)
 
     private async Task<JsonObject> TransactAsync(string body, string query = "")
     {
-        using HttpResponseMessage answer = await PostAsync(body, query);
-        Assert.True(answer.StatusCode == HttpStatusCode.OK, await answer.Content.ReadAsStringAsync());
-        JsonObject json = await OneNode.JsonAsync(answer);
-        Assert.Equal(answer.Headers.GetValues("RaftStore-Revision").Single(), json["revision"]!.ToJsonString());
+        using HttpResponseMessage response = await PostAsync(body, query);
+        Assert.True(response.StatusCode == HttpStatusCode.OK, await response.Content.ReadAsStringAsync());
+        JsonObject json = await OneNode.JsonAsync(response);
+        Assert.Equal(response.Headers.GetValues("RaftStore-Revision").Single(), json["revision"]!.ToJsonString());
         return json;
     }
 
     private async Task IsRefusedAsync(ProblemType type, string why, string body, string query = "")
     {
-        using HttpResponseMessage answer = await PostAsync(body, query);
-        Assert.Contains(why, await ProblemAssert.IsAsync(type, answer), StringComparison.Ordinal);
+        using HttpResponseMessage response = await PostAsync(body, query);
+        Assert.Contains(why, await ProblemAssert.IsAsync(type, response), StringComparison.Ordinal);
     }
 }

@@ -169,15 +169,15 @@ public sealed class WatchApiTests(OneNode node)
     [InlineData("limit=1")]
     public async Task Watch_WrongParameter_IsRefused(string query)
     {
-        using HttpResponseMessage answer = await node.SendAsync(HttpMethod.Get, "/v1/watch?" + query);
+        using HttpResponseMessage response = await node.SendAsync(HttpMethod.Get, "/v1/watch?" + query);
 
-        await ProblemAssert.IsAsync(ProblemType.InvalidParameter, answer);
+        await ProblemAssert.IsAsync(ProblemType.InvalidParameter, response);
     }
 
     private async Task TransactAsync(string json)
     {
-        using HttpResponseMessage answer = await node.Client.PostAsync("/v1/txn", new StringContent(json, Encoding.UTF8, "application/json"));
-        Assert.True(answer.IsSuccessStatusCode, await answer.Content.ReadAsStringAsync());
+        using HttpResponseMessage response = await node.Client.PostAsync("/v1/txn", new StringContent(json, Encoding.UTF8, "application/json"));
+        Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
     }
 }
 

@@ -17,7 +17,7 @@ public sealed class ClientPipeWriterTests
     private readonly SlowClientLimiter _unread = new(maxPermits: 8);
 
     [Fact]
-    public async Task Answer_Unread_HoldsAPlaceUntilRead()
+    public async Task Response_Unread_HoldsAPermitUntilRead()
     {
         Client client = new(_unread, address: 1);
         for (int rounds = 0; rounds < 100; rounds++)
@@ -34,13 +34,13 @@ public sealed class ClientPipeWriterTests
     }
 
     [Fact]
-    public async Task SlowClientLimiter_OfOneClient_LeaveHalfThePlacesToOthers()
+    public async Task SlowClientLimiter_OfOneClient_LeaveHalfThePermitsToOthers()
     {
         Client[] greedy = [.. Enumerable.Range(0, 5).Select(_ => new Client(_unread, address: 1))];
         Task<FlushResult>[] waiting = [.. greedy.Take(4).Select(client => client.Write(Client.BufferBytes))];
         Assert.All(waiting, flush => Assert.False(flush.IsCompleted));
 
-        Assert.Equal(ProblemType.Overloaded, greedy[4].CheckLongAnswer()?.Type);
+        Assert.Equal(ProblemType.Overloaded, greedy[4].CheckLongResponse()?.Type);
         Task<FlushResult> refused = greedy[4].Write(Client.BufferBytes);
         TaskCompletionSource closed = new();
         using (greedy[4].IsClosed.Register(closed.SetResult))
@@ -51,27 +51,27 @@ public sealed class ClientPipeWriterTests
         Assert.False(refused.IsCompleted);
 
         Client modest = new(_unread, address: 2);
-        Assert.Null(modest.CheckLongAnswer());
+        Assert.Null(modest.CheckLongResponse());
         Assert.False(modest.Write(Client.BufferBytes).IsCompleted);
         Assert.False(modest.IsClosed.IsCancellationRequested);
 
         // A returned place is free for the next connection.
         await greedy[0].ReadAllAsync();
         await waiting[0];
-        Assert.Null(greedy[0].CheckLongAnswer());
+        Assert.Null(greedy[0].CheckLongResponse());
     }
 
     [Theory]
     [InlineData(256L << 20, 204)]
     [InlineData(64L << 30, 819)]
-    public void MaxPlaces_AnyMemory_IsAtMostAnEighth(long memoryBytes, int places) => Assert.Equal(places, SlowClientLimiter.MaxPermitsFor(memoryBytes));
+    public void MaxPermits_AnyMemory_IsAtMostAnEighth(long memoryBytes, int places) => Assert.Equal(places, SlowClientLimiter.MaxPermitsFor(memoryBytes));
 
     /// <summary>A connection whose other end reads only when told to.</summary>
     private sealed class Client
     {
         public const int BufferBytes = 1000;
 
-        private readonly Pipe _answers = new(new PipeOptions(pauseWriterThreshold: BufferBytes, resumeWriterThreshold: 1));
+        private readonly Pipe _responses = new(new PipeOptions(pauseWriterThreshold: BufferBytes, resumeWriterThreshold: 1));
         private readonly PipeWriter _output;
         private readonly ClientPipeWriter? _feature;
 
@@ -91,7 +91,7 @@ public sealed class ClientPipeWriterTests
             DefaultConnectionContext connection = new()
             {
                 RemoteEndPoint = new IPEndPoint(new IPAddress([10, 0, 0, address]), 1),
-                Transport = new Transport(new Pipe().Reader, _answers.Writer),
+                Transport = new Transport(new Pipe().Reader, _responses.Writer),
             };
             ClientPipeWriter.Attach(connection, unread, NoLimits, new ActiveClientCounter());
             _output = connection.Transport.Output;
@@ -108,9 +108,9 @@ public sealed class ClientPipeWriterTests
             return _output.FlushAsync().AsTask();
         }
 
-        public async Task ReadAllAsync() => _answers.Reader.AdvanceTo((await _answers.Reader.ReadAsync()).Buffer.End);
+        public async Task ReadAllAsync() => _responses.Reader.AdvanceTo((await _responses.Reader.ReadAsync()).Buffer.End);
 
-        public Problem? CheckLongAnswer()
+        public Problem? CheckLongResponse()
         {
             DefaultHttpContext context = new();
             context.Features.Set(_feature);

@@ -7,7 +7,7 @@ namespace RaftStore.Server.Tests.Connections;
 public sealed class ConnectionPermitsTests
 {
     [Fact]
-    public void Place_OfAConnectionThatNeverEnds_IsGivenBack()
+    public void Permit_OfAConnectionThatNeverEnds_IsGivenBack()
     {
         using ConcurrencyLimiter limit = new(new ConcurrencyLimiterOptions { PermitLimit = 2 });
 

@@ -79,7 +79,7 @@ public sealed class Http2FrameRateLimiterTests
     public void Data_OnlyPadding_IsLimited() => Assert.False(Take(Many(Http2FrameRateLimiter.WastePerSecond + 1, _ => [0, 0, 1, Data, 8, 0, 0, 0, 1, 0])));
 
     [Fact]
-    public void BusyClient_PingsAndCancelsAfterEachAnswer_IsNotLimited()
+    public void BusyClient_PingsAndCancelsAfterEachResponse_IsNotLimited()
     {
         for (int stream = 1; stream < 20_000; stream += 2)
         {
@@ -108,7 +108,7 @@ public sealed class Http2FrameRateLimiterTests
         await AssertFloodIsClosedAsync(connection.GetStream());
     }
 
-    /// <summary>Sends pings and reads the answers, so that nothing else gives the server a reason to close the connection.</summary>
+    /// <summary>Sends pings and reads the responses, so that nothing else gives the server a reason to close the connection.</summary>
     internal static async Task AssertFloodIsClosedAsync(Stream connection)
     {
         byte[] pings = Many(100, _ => Frame(Ping, 0, 8));

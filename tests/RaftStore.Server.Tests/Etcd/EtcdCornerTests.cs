@@ -5,7 +5,7 @@ using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Server.Tests.Etcd;
 
-/// <summary>Unusual requests to a new store with default settings. The expected values are what etcd 3.5.30 answers.</summary>
+/// <summary>Unusual requests to a new store with default settings. The expected values are what etcd 3.5.30 returns.</summary>
 public sealed class EtcdCornerTests : IAsyncLifetime
 {
     private TestServer _server = null!;

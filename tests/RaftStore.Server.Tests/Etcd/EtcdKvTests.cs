@@ -80,7 +80,7 @@ public sealed class EtcdKvTests(OneNode node) : IDisposable
     }
 
     [Fact]
-    public async Task Txn_NestedWithRangeCompare_AnswersEachOperationInItsPlace()
+    public async Task Txn_NestedWithRangeCompare_RespondsToEachOperationInItsPlace()
     {
         string prefix = OneNode.Key() + "/";
         await _etcd.PutAsync(prefix + "a", "1");
@@ -163,9 +163,9 @@ public sealed class EtcdKvTests(OneNode node) : IDisposable
         request.Content.Headers.ContentType = new("application/grpc");
         request.Headers.Host = "etcd.default.svc:2379";
 
-        using HttpResponseMessage answer = await node.Client.SendAsync(request);
+        using HttpResponseMessage response = await node.Client.SendAsync(request);
 
-        Assert.Equal("0", answer.TrailingHeaders.GetValues("grpc-status").Single());
+        Assert.Equal("0", response.TrailingHeaders.GetValues("grpc-status").Single());
     }
 
     // As in rpc.proto of etcd 3.7. Kubernetes 1.37 asks for this first.

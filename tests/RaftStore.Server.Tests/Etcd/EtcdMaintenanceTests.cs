@@ -24,9 +24,9 @@ public sealed class EtcdMaintenanceTests
         await using FileStream file = new(Path.GetTempFileName(), FileMode.Open, FileAccess.Write, FileShare.Read, bufferSize: 0, FileOptions.DeleteOnClose);
 
         using var call = await AskForSnapshotAsync(etcd);
-        await foreach (SnapshotResponse answer in call.ResponseStream.ReadAllAsync())
+        await foreach (SnapshotResponse response in call.ResponseStream.ReadAllAsync())
         {
-            await file.WriteAsync(answer.Blob);
+            await file.WriteAsync(response.Blob);
         }
 
         Assert.Equal(32, file.Length % 512);

@@ -25,7 +25,7 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
         await CreateAsync(stream, new WatchCreateRequest { Key = Bytes(prefix + "b") });
         Assert.Equal((1L, true), (await NextAsync(stream) is var second ? second.WatchId : -9, second.Created));
 
-        // One revision is one answer for each watch, with all of its changes in the order of their keys.
+        // One revision is one response for each watch, with all of its changes in the order of their keys.
         await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest
         {
             Success =
@@ -36,10 +36,10 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
         });
         WatchResponse[] both = [await NextAsync(stream), await NextAsync(stream)];
 
-        List<Event> all = both.Single(answer => answer.WatchId == 0).Events!;
+        List<Event> all = both.Single(response => response.WatchId == 0).Events!;
         Assert.Equal([(EventType.Put, prefix + "b"), (EventType.Delete, prefix + "a")], all.Select(change => (change.Type, Text(change.Kv!.Key))));
         Assert.Equal((first + 1, 0L, "1"), (all[1].Kv!.ModRevision, all[1].Kv!.CreateRevision, Text(all[1].PrevKv!.Value)));
-        Assert.Equal("2", Text(Assert.Single(both.Single(answer => answer.WatchId == 1).Events!).Kv!.Value));
+        Assert.Equal("2", Text(Assert.Single(both.Single(response => response.WatchId == 1).Events!).Kv!.Value));
 
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 1 } });
         Assert.Equal((1L, true), (await NextAsync(stream) is var canceled ? canceled.WatchId : -9, canceled.Canceled));
@@ -57,9 +57,9 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
         Assert.Equal((0L, true, false), (await NextAsync(stream) is var created ? created.WatchId : -9, created.Created, created.Canceled));
     }
 
-    // Clients of etcd count answers: a test of its own expects one change in each.
+    // Clients of etcd count responses: a test of its own expects one change in each.
     [Fact]
-    public async Task Watch_WritesAtOnce_EachRevisionHasItsAnswerAndWhatWasMissedHasOne()
+    public async Task Watch_WritesAtOnce_EachRevisionHasItsResponseAndWhatWasMissedHasOne()
     {
         const int Writes = 20;
         string prefix = OneNode.Key() + "/";
@@ -110,16 +110,16 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
         await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
         while (seen.Count < Writers * Writes)
         {
-            WatchResponse answer = await NextAsync(stream);
-            foreach (Event change in answer.Events ?? [])
+            WatchResponse response = await NextAsync(stream);
+            foreach (Event change in response.Events ?? [])
             {
                 Assert.True(change.Kv!.ModRevision > progress, $"revision {change.Kv.ModRevision} comes after progress up to {progress}");
                 seen.Add(change.Kv.ModRevision);
             }
 
-            if (answer.Events is null or [])
+            if (response.Events is null or [])
             {
-                progress = answer.Header!.Revision;
+                progress = response.Header!.Revision;
                 if (seen.Count > 0)
                 {
                     told.TrySetResult();

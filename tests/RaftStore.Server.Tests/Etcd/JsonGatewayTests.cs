@@ -13,7 +13,7 @@ namespace RaftStore.Server.Tests.Etcd;
 public sealed class JsonGatewayTests(OneNode node)
 {
     [Fact]
-    public async Task Calls_SnakeAndCamelCase_AreAnsweredAsEtcdDoes()
+    public async Task Calls_SnakeAndCamelCase_GetTheSameResponsesAsFromEtcd()
     {
         string key = OneNode.Key();
         JsonObject put = await CallAsync("/v3/kv/put", $$"""{"key":"{{Base64(key)}}","value":"{{Base64("v")}}"}""");
@@ -37,31 +37,31 @@ public sealed class JsonGatewayTests(OneNode node)
     [Fact]
     public async Task Refusal_HasEtcdsFields()
     {
-        using HttpResponseMessage answer = await node.Client.PostAsync("/v3/kv/put", new StringContent("{}"));
+        using HttpResponseMessage response = await node.Client.PostAsync("/v3/kv/put", new StringContent("{}"));
 
-        JsonObject error = await OneNode.JsonAsync(answer);
-        Assert.Equal((HttpStatusCode.BadRequest, "etcdserver: key is not provided", 3), (answer.StatusCode, (string?)error["error"], (int)error["code"]!));
+        JsonObject error = await OneNode.JsonAsync(response);
+        Assert.Equal((HttpStatusCode.BadRequest, "etcdserver: key is not provided", 3), (response.StatusCode, (string?)error["error"], (int)error["code"]!));
         Assert.Equal((string?)error["error"], (string?)error["message"]);
     }
 
     [Fact]
     public async Task Resign_WithoutALeaderKey_IsRefusedInEtcdsWords()
     {
-        using HttpResponseMessage answer = await node.Client.PostAsync("/v3/election/resign", new StringContent("{}"));
+        using HttpResponseMessage response = await node.Client.PostAsync("/v3/election/resign", new StringContent("{}"));
 
-        Assert.Contains("""\"leader\" field must be provided""", await answer.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        Assert.Contains("""\"leader\" field must be provided""", await response.Content.ReadAsStringAsync(), StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task Watch_Stream_HasAnObjectForEachAnswer()
+    public async Task Watch_Stream_HasAnObjectForEachResponse()
     {
         string key = OneNode.Key();
         using HttpRequestMessage request = new(HttpMethod.Post, "/v3/watch")
         {
             Content = new StringContent($$$"""{"create_request":{"key":"{{{Base64(key)}}}"}}"""),
         };
-        using HttpResponseMessage answer = await node.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
-        using StreamReader lines = new(await answer.Content.ReadAsStreamAsync());
+        using HttpResponseMessage response = await node.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        using StreamReader lines = new(await response.Content.ReadAsStreamAsync());
         Assert.True((bool)JsonNode.Parse((await lines.ReadLineAsync())!)!["result"]!["created"]!);
 
         await node.PutAsync(key, "v");
@@ -71,7 +71,7 @@ public sealed class JsonGatewayTests(OneNode node)
     }
 
     [Fact]
-    public async Task VersionAndHealth_AnswerLikeEtcd()
+    public async Task VersionAndHealth_RespondLikeEtcd()
     {
         // kubeadm 1.34.3 wants 3.5.24 or later. The limit moves with each release.
         JsonNode version = JsonNode.Parse(await node.Client.GetStringAsync("/version"))!;
@@ -157,8 +157,8 @@ public sealed class JsonGatewayTests(OneNode node)
             }
 
             using HttpRequestMessage request = new(HttpMethod.Post, path) { Content = new StringContent("{}") };
-            using HttpResponseMessage answer = await node.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
-            Assert.Equal((path, "application/json"), (path, answer.Content.Headers.ContentType?.MediaType));
+            using HttpResponseMessage response = await node.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+            Assert.Equal((path, "application/json"), (path, response.Content.Headers.ContentType?.MediaType));
         }
     }
 
@@ -176,8 +176,8 @@ public sealed class JsonGatewayTests(OneNode node)
 
     private async Task<JsonObject> CallAsync(string path, string body)
     {
-        using HttpResponseMessage answer = await node.Client.PostAsync(path, new StringContent(body));
-        Assert.True(answer.IsSuccessStatusCode, await answer.Content.ReadAsStringAsync());
-        return await OneNode.JsonAsync(answer);
+        using HttpResponseMessage response = await node.Client.PostAsync(path, new StringContent(body));
+        Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
+        return await OneNode.JsonAsync(response);
     }
 }

@@ -22,19 +22,19 @@ public sealed class MessageMemoryLimiterTests
         MessageMemoryLimiter memory = new(new MemoryBudget(16 * 3 * Limit));
         PutResponse put = new() { PrevKv = new KeyValue { Value = new byte[70_000] } };
         object[] responses =
-            [Answer(70_000), put, new LeaseTimeToLiveResponse { Keys = [new byte[70_000]] }, new TxnResponse { Responses = [new() { ResponsePut = put }] }];
+            [Response(70_000), put, new LeaseTimeToLiveResponse { Keys = [new byte[70_000]] }, new TxnResponse { Responses = [new() { ResponsePut = put }] }];
         foreach (object response in responses)
         {
             Request first = new();
             Assert.True(await memory.HoldAsync(first.Context, response, isJson: false));
             await Assert.ThrowsAsync<RpcException>(async () => await memory.HoldAsync(new Request().Context, response, isJson: false));
-            Assert.False(await memory.HoldAsync(new Request().Context, Answer(1000), isJson: false));
+            Assert.False(await memory.HoldAsync(new Request().Context, Response(1000), isJson: false));
             first.End();
         }
     }
 
     [Fact]
-    public async Task Requests_ThatNeverArriveWhole_LeaveRoomForOthers()
+    public async Task Requests_ThatNeverArriveWhole_LeaveCapacityForOthers()
     {
         MessageMemoryLimiter memory = new(new MemoryBudget(8 * Limit));
         Request slow = new(new byte[90_000]);
@@ -84,7 +84,7 @@ public sealed class MessageMemoryLimiterTests
         Assert.Equal("etcdserver: request is too large", (await etcd.RefusalAsync(EtcdMethods.Authenticate, login)).Message);
     }
 
-    private static RangeResponse Answer(int bytes) => new() { Kvs = [new KeyValue { Value = new byte[bytes] }] };
+    private static RangeResponse Response(int bytes) => new() { Kvs = [new KeyValue { Value = new byte[bytes] }] };
 
     /// <summary>A request whose end the test decides.</summary>
     private sealed class Request : IHttpResponseFeature

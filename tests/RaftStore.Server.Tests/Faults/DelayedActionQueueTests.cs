@@ -50,7 +50,7 @@ public sealed class DelayedActionQueueTests
     }
 
     [Fact]
-    public void TryAdd_AfterActionsRan_HasRoomAgain()
+    public void TryAdd_AfterActionsRan_HasCapacityAgain()
     {
         using DelayedActionQueue line = new();
         using ManualResetEventSlim first = new();

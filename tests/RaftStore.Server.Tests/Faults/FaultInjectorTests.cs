@@ -66,7 +66,7 @@ public sealed class FaultInjectorTests
     }
 
     [Fact]
-    public async Task Leader_LogStalled_HandsOverOrStepsDown()
+    public async Task Leader_LogStalled_TransfersLeadershipOrStepsDown()
     {
         await using HostCluster cluster = await StartAsync();
         string old = LeaderOf(cluster, cluster.Names.First());

@@ -17,7 +17,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Fuzzing;
 
-/// <summary>Random input from strangers: requests, bodies, cursors, DNS answers, bytes on the peer port.</summary>
+/// <summary>Random input from unauthenticated clients: requests, bodies, cursors, DNS answers, bytes on the peer port.</summary>
 [Trait("Category", "Fuzz")]
 [Trait("Speed", "Slow")]
 public sealed class RequestFuzzTests

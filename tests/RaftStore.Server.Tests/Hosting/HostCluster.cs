@@ -15,23 +15,23 @@ namespace RaftStore.Server.Tests.Hosting;
 internal sealed class HostCluster : IAsyncDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("raftstore-hosts-").FullName;
-    private readonly ImmutableArray<InitialMember> _founders;
+    private readonly ImmutableArray<InitialMember> _initialMembers;
     private readonly SortedDictionary<string, NodeHost> _hosts = new(StringComparer.Ordinal);
     private readonly SortedDictionary<string, (int ExitCode, string Line)> _ends = new(StringComparer.Ordinal);
 
     public HostCluster(int nodes)
     {
         int[] ports = [.. Enumerable.Range(0, nodes).Select(_ => Ports.Next())];
-        _founders = [.. Enumerable.Range(1, nodes).Select(i => new InitialMember($"n{i}", $"127.0.0.1:{ports[i - 1]}"))];
+        _initialMembers = [.. Enumerable.Range(1, nodes).Select(i => new InitialMember($"n{i}", $"127.0.0.1:{ports[i - 1]}"))];
     }
 
-    public IEnumerable<string> Names => _founders.Select(founder => founder.Name);
+    public IEnumerable<string> Names => _initialMembers.Select(member => member.Name);
 
     public NodeHost this[string name] => _hosts[name];
 
     public string PathOf(string name) => Path.Combine(_root, name);
 
-    public string PeerAddressOf(string name) => _founders.Single(founder => founder.Name == name).PeerAddress;
+    public string PeerAddressOf(string name) => _initialMembers.Single(member => member.Name == name).PeerAddress;
 
     /// <summary>How a node's process would have ended, or null if it would still be running.</summary>
     public (int ExitCode, string Line)? EndOf(string name)
@@ -48,7 +48,7 @@ internal sealed class HostCluster : IAsyncDisposable
         DataPath = PathOf(name),
         Listen = [$"http://127.0.0.1:1/{name}"],
         PeerListen = PeerAddressOf(name),
-        InitialMembers = _founders,
+        InitialMembers = _initialMembers,
         Advertise = $"http://clients-of-{name}",
         PeerAdvertise = PeerAddressOf(name),
         HeartbeatMs = 50,

@@ -80,7 +80,7 @@ public sealed class NodeHostTests
     }
 
     [Fact]
-    public async Task Founder_Alone_NamesTheMissingFounders()
+    public async Task InitialMember_Alone_NamesTheMissingMembers()
     {
         await using HostCluster cluster = new(nodes: 3);
         await cluster.StartAsync("n2");
@@ -96,7 +96,7 @@ public sealed class NodeHostTests
     }
 
     [Fact]
-    public async Task Founder_GivenAnotherList_ReportsTheDifference()
+    public async Task InitialMember_GivenAnotherList_ReportsTheDifference()
     {
         await using HostCluster cluster = new(nodes: 3);
         ServerSettings settings = cluster.SettingsOf("n2");

@@ -157,7 +157,7 @@ public sealed class ProgramTests : IDisposable
         await client.ConnectAsync(IPAddress.Loopback, _port);
         await client.GetStream().WriteAsync("PUT /v1/kv/inflight HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\nExpect: 100-continue\r\n\r\n"u8.ToArray());
 
-        // The interim answer proves that the server has accepted the request and is reading its body.
+        // The interim response proves that the server has accepted the request and is reading its body.
         byte[] interim = new byte[25];
         await client.GetStream().ReadExactlyAsync(interim);
         Assert.StartsWith("HTTP/1.1 100", System.Text.Encoding.ASCII.GetString(interim), StringComparison.Ordinal);

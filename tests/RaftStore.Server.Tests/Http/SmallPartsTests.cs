@@ -48,13 +48,13 @@ public sealed class SmallPartsTests
     public void Strings_AnyLength_FitTheServersBuffers()
     {
         // A buffer of 4,096 bytes also holds the framing of a chunk. For more, the server would take another one of twice the size.
-        const int MaxRoom = 4096 - 12;
+        const int MaxCapacity = 4096 - 12;
         AskedWriter writer = new();
 
         writer.WriteBase64String(new byte[100_000]);
         writer.WriteUtf8String(new byte[100_000]);
 
-        Assert.InRange(writer.MaxAsked, 1, MaxRoom);
+        Assert.InRange(writer.MaxAsked, 1, MaxCapacity);
     }
 
     [Fact]

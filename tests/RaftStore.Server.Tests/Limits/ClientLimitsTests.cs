@@ -36,9 +36,9 @@ public sealed class ClientLimitsTests
         string token = await MakeTokenAsync(server, "big");
         using HttpRequestMessage put = new(HttpMethod.Put, new Uri(server.BaseAddress, "/v1/kv/x")) { Content = new ByteArrayContent(new byte[900_000]) };
         put.Headers.Authorization = new AuthenticationHeaderValue("Bearer", token);
-        using (HttpResponseMessage answer = await server.Client.SendAsync(put))
+        using (HttpResponseMessage response = await server.Client.SendAsync(put))
         {
-            Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
+            Assert.Equal(HttpStatusCode.OK, response.StatusCode);
         }
 
         Assert.Equal(429, await GetAsync(server, "/v1/kv/x", token));
@@ -101,15 +101,15 @@ public sealed class ClientLimitsTests
     private static async Task<string> MakeTokenAsync(TestServer server, string name)
     {
         using StringContent body = new($$"""{"name":"{{name}}","roles":["root"]}""", Encoding.UTF8, "application/json");
-        using HttpResponseMessage answer = await server.Client.PostAsync("/v1/auth/tokens", body);
-        return (string)JsonNode.Parse(await answer.Content.ReadAsStringAsync())!["token"]!;
+        using HttpResponseMessage response = await server.Client.PostAsync("/v1/auth/tokens", body);
+        return (string)JsonNode.Parse(await response.Content.ReadAsStringAsync())!["token"]!;
     }
 
     private static async Task<int> GetAsync(TestServer server, string target, string? token)
     {
         using HttpRequestMessage request = new(HttpMethod.Get, new Uri(server.BaseAddress, target));
         request.Headers.Authorization = token is null ? null : new AuthenticationHeaderValue("Bearer", token);
-        using HttpResponseMessage answer = await server.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
-        return (int)answer.StatusCode;
+        using HttpResponseMessage response = await server.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        return (int)response.StatusCode;
     }
 }

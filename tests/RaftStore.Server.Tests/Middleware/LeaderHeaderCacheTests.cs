@@ -12,7 +12,7 @@ public sealed class LeaderHeaderCacheTests
     [Fact]
     public void Leader_NotInTheMembersYet_IsNamedOnceItIs()
     {
-        // A node that has just joined reads the log from the start, where it first finds the founders' configuration.
+        // A node that has just joined reads the log from the start, where it first finds the initial members' configuration.
         NodeStatus early = StatusOf(new Configuration(Members[..2]), leader: 3);
         LeaderHeaderCache texts = new(early);
         Assert.True(texts.Matches(early));

@@ -86,9 +86,9 @@ public sealed class AuditLogTests : IDisposable
         Assert.Equal(succeeded, (bool?)line["succeeded"]);
     }
 
-    // Defect: no limit held on routes of administration, and the stranger's lines pushed all others out of the files in half a minute.
+    // Defect: no limit held on routes of administration, and the unauthenticated client's lines pushed all others out of the files in half a minute.
     [Fact]
-    public async Task Stranger_FloodsWithLongPaths_IsLimitedAndCounted()
+    public async Task UnauthenticatedClient_FloodsWithLongPaths_IsLimitedAndCounted()
     {
         const int Requests = 1500;
         await using (TestServer server = await TestServer.StartReadyAsync(("audit-log", Path), ("rate-limit", "1")))
@@ -183,7 +183,7 @@ public sealed class AuditLogTests : IDisposable
         using HttpRequestMessage request = new(new HttpMethod(method), new Uri(server.BaseAddress, target));
         request.Content = body is null ? null : new StringContent(body, Encoding.UTF8, "application/json");
         request.Headers.Authorization = user is null ? null : AuthenticationHeaderValue.Parse(Basic(user, password));
-        using HttpResponseMessage answer = await server.Client.SendAsync(request);
-        Assert.NotEqual(HttpStatusCode.InternalServerError, answer.StatusCode);
+        using HttpResponseMessage response = await server.Client.SendAsync(request);
+        Assert.NotEqual(HttpStatusCode.InternalServerError, response.StatusCode);
     }
 }

@@ -105,9 +105,9 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         using HttpRequestMessage request = Request("PUT", $"/v1/auth/users/{user}", """{"roles":["root"]}""", Root);
         request.Headers.TryAddWithoutValidation(header, "*");
 
-        using HttpResponseMessage answer = await Server.Client.SendAsync(request);
+        using HttpResponseMessage response = await Server.Client.SendAsync(request);
 
-        Assert.Equal(status, (int)answer.StatusCode);
+        Assert.Equal(status, (int)response.StatusCode);
         Assert.Equal(user == "root" ? 200 : 404, await AskAsync("GET", $"/v1/auth/users/{user}", null, Root));
     }
 
@@ -307,17 +307,17 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
     public async Task Status_WithoutTheRightMetrics_CountsNoKeys()
     {
         await DoneAsync("PUT", "/v1/kv/other", "1", Root);
-        using EtcdCaller stranger = new(Server.BaseAddress);
+        using EtcdCaller unauthenticated = new(Server.BaseAddress);
 
         JsonNode status = await DoneAsync("GET", "/v1/status", null, $"Basic {_ada}:hers");
 
         Assert.Null(status["keys"] ?? status["bytes"] ?? status["quota"]!["usedBytes"]);
         Assert.NotNull((await DoneAsync("GET", "/v1/status", null, Root))["keys"]);
-        Assert.Equal(1 << 20, (await stranger.CallAsync(EtcdMethods.Status, new EmptyRequest())).DbSize);
+        Assert.Equal(1 << 20, (await unauthenticated.CallAsync(EtcdMethods.Status, new EmptyRequest())).DbSize);
     }
 
     [Fact]
-    public void Streams_FloodOfAStranger_ClosesTheirConnection()
+    public void Streams_FloodOfAnUnauthenticatedClient_ClosesTheirConnection()
     {
         StreamWithBody stream = new();
         DefaultHttpContext context = new() { Request = { Protocol = HttpProtocol.Http2 }, Connection = { RemoteIpAddress = IPAddress.Parse("127.0.0.9") } };
@@ -355,15 +355,15 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
 
     private async Task<int> AskAsync(string method, string target, string? body, string? credentials = null)
     {
-        using HttpResponseMessage answer = await SendAsync(method, target, body, credentials);
-        return (int)answer.StatusCode;
+        using HttpResponseMessage response = await SendAsync(method, target, body, credentials);
+        return (int)response.StatusCode;
     }
 
     private async Task<JsonNode> DoneAsync(string method, string target, string? body, string? credentials = null)
     {
-        using HttpResponseMessage answer = await SendAsync(method, target, body, credentials);
-        string said = await answer.Content.ReadAsStringAsync();
-        Assert.True(answer.IsSuccessStatusCode, $"{method} {target}: {said}");
+        using HttpResponseMessage response = await SendAsync(method, target, body, credentials);
+        string said = await response.Content.ReadAsStringAsync();
+        Assert.True(response.IsSuccessStatusCode, $"{method} {target}: {said}");
         return JsonNode.Parse(said)!;
     }
 
@@ -381,7 +381,7 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         return request;
     }
 
-    /// <summary>A node that checks rights, with a user 'root' and a role 'app'.</summary>
+    /// <summary>A node that checks permissions, with a user 'root' and a role 'app'.</summary>
     public sealed class Node : IAsyncLifetime
     {
         internal TestServer? Server { get; private set; }

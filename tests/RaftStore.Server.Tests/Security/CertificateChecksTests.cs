@@ -22,12 +22,12 @@ public sealed class CertificateChecksTests : IDisposable
         Advertise = "https://n1.store.test:7400",
     };
 
-    private readonly TestAuthority _authority = new();
+    private readonly TestCa _ca = new();
     private readonly LineLogger _log = new();
 
-    public void Dispose() => _authority.Dispose();
+    public void Dispose() => _ca.Dispose();
 
-    // The pods of a StatefulSet mount one secret, often with a wildcard. Public authorities now issue only serverAuth.
+    // The pods of a StatefulSet mount one secret, often with a wildcard. Public CAs now issue only serverAuth.
     [Theory]
     [InlineData(true, "*.store.test", null, null)]
     [InlineData(true, "*.test", null, "names neither n1 nor n1.store.test")]
@@ -40,7 +40,7 @@ public sealed class CertificateChecksTests : IDisposable
         using TlsFiles files = Open(isForPeers);
         TlsCredentials old = files.Current;
 
-        _authority.Issue("node", host, onlyUsage: onlyUsage);
+        _ca.Issue("node", host, onlyUsage: onlyUsage);
         files.Reload();
 
         Assert.Equal(reason is not null, ReferenceEquals(old, files.Current));
@@ -48,17 +48,17 @@ public sealed class CertificateChecksTests : IDisposable
     }
 
     [Fact]
-    public void Renewal_ByAnAuthorityThatNodesDoNotTrustYet_IsTakenOnceTheyDo()
+    public void Renewal_ByACaThatNodesDoNotTrustYet_IsTakenOnceTheyDo()
     {
         using TlsFiles files = Open(isForPeers: true);
-        using TestAuthority next = new("next");
-        (TlsPaths used, TlsPaths renewed) = (_authority.Issue("node", "n1"), next.Issue("node", "n1"));
+        using TestCa next = new("next");
+        (TlsPaths used, TlsPaths renewed) = (_ca.Issue("node", "n1"), next.Issue("node", "n1"));
         File.Copy(renewed.Certificate, used.Certificate, overwrite: true);
         File.Copy(renewed.Key, used.Key, overwrite: true);
 
         files.Reload();
         Assert.Contains("--peer-tls-ca", _log.Lines.Last(), StringComparison.Ordinal);
-        File.AppendAllText(_authority.AuthorityPath, "\n" + File.ReadAllText(next.AuthorityPath));
+        File.AppendAllText(_ca.CaPath, "\n" + File.ReadAllText(next.CaPath));
         files.Reload();
 
         Assert.Equal("next", files.Current.Certificate.TargetCertificate.GetNameInfo(X509NameType.SimpleName, forIssuer: true));
@@ -68,9 +68,9 @@ public sealed class CertificateChecksTests : IDisposable
     [Fact]
     public void Renewal_WithoutItsChain_IsRefused()
     {
-        using TestAuthority first = new("first", _authority), second = new("second", _authority);
+        using TestCa first = new("first", _ca), second = new("second", _ca);
         (TlsPaths used, TlsPaths renewed) = (first.Issue("node", "n1.store.test") with { Authorities = null }, second.Issue("node", "n1.store.test"));
-        File.AppendAllText(used.Certificate, "\n" + File.ReadAllText(first.AuthorityPath));
+        File.AppendAllText(used.Certificate, "\n" + File.ReadAllText(first.CaPath));
         using TlsFiles files = new(used, "clients", (next, current) => CertificateChecks.ForClients(next, current, Node), _log);
         File.Copy(renewed.Certificate, used.Certificate, overwrite: true);
         File.Copy(renewed.Key, used.Key, overwrite: true);
@@ -95,6 +95,6 @@ public sealed class CertificateChecksTests : IDisposable
         Assert.Contains(reason, faults.First(), StringComparison.Ordinal);
     }
 
-    private TlsFiles Open(bool isForPeers) => new(_authority.Issue("node", "n1.store.test"), "test",
+    private TlsFiles Open(bool isForPeers) => new(_ca.Issue("node", "n1.store.test"), "test",
         (next, current) => isForPeers ? CertificateChecks.ForPeers(next, Node) : CertificateChecks.ForClients(next, current, Node), _log);
 }

@@ -12,50 +12,50 @@ namespace RaftStore.Server.Tests.Security;
 /// <summary>TLS for clients, on the program's own server.</summary>
 public sealed class ClientTlsTests : IDisposable
 {
-    private readonly TestAuthority _authority = new();
+    private readonly TestCa _ca = new();
 
-    public void Dispose() => _authority.Dispose();
+    public void Dispose() => _ca.Dispose();
 
     [Theory]
     [InlineData("1.1")]
     [InlineData("2.0")]
-    public async Task Request_OverTls_IsAnswered(string version)
+    public async Task Request_OverTls_GetsAResponse(string version)
     {
-        await using TestServer server = Start(_authority.Issue("server", "localhost"));
+        await using TestServer server = Start(_ca.Issue("server", "localhost"));
         using HttpClient client = Client(server);
 
-        using HttpResponseMessage answer = await client.SendAsync(new HttpRequestMessage(HttpMethod.Get, "/livez")
+        using HttpResponseMessage response = await client.SendAsync(new HttpRequestMessage(HttpMethod.Get, "/livez")
         {
             Version = new Version(version),
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
         });
 
-        Assert.Equal((HttpStatusCode.OK, version), (answer.StatusCode, answer.Version.ToString()));
+        Assert.Equal((HttpStatusCode.OK, version), (response.StatusCode, response.Version.ToString()));
     }
 
     [Fact]
     public async Task Certificate_Replaced_IsUsedWithoutARestart()
     {
-        TlsPaths paths = _authority.Issue("server", "localhost");
+        TlsPaths paths = _ca.Issue("server", "localhost");
         await using TestServer server = Start(paths);
         string first = await SerialAsync(server);
 
         await File.WriteAllTextAsync(paths.Certificate, "not a certificate");
         Assert.Equal(first, await SerialAsync(server));
-        _authority.Issue("server", "localhost");
+        _ca.Issue("server", "localhost");
 
         await TestServer.UntilAsync(async () => await SerialAsync(server) != first, "the new certificate is used");
     }
 
     [Fact]
-    public async Task ClientCertificate_Required_MustBeOfTheAuthority()
+    public async Task ClientCertificate_Required_MustBeOfTheCa()
     {
         await using TestServer server = Start(
-            _authority.Issue("server", "localhost"), ("tls-client-ca", _authority.AuthorityPath), ("tls-client-auth", "required"));
-        using TestAuthority foreign = new();
-        using HttpClient known = Client(server, _authority.Issue("me", "me"));
+            _ca.Issue("server", "localhost"), ("tls-client-ca", _ca.CaPath), ("tls-client-auth", "required"));
+        using TestCa foreign = new();
+        using HttpClient known = Client(server, _ca.Issue("me", "me"));
         using HttpClient unknown = Client(server, foreign.Issue("me", "me"));
-        using HttpClient expired = Client(server, _authority.Issue("old", "me", isExpired: true));
+        using HttpClient expired = Client(server, _ca.Issue("old", "me", isExpired: true));
         using HttpClient nobody = Client(server);
 
         Assert.Equal(HttpStatusCode.OK, (await known.GetAsync("/livez")).StatusCode);
@@ -65,18 +65,18 @@ public sealed class ClientTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task Authority_Removed_EndsOnlyItsOwnClientsStreams()
+    public async Task Ca_Removed_EndsOnlyItsOwnClientsStreams()
     {
-        using TestAuthority old = new("old");
-        await File.AppendAllTextAsync(old.AuthorityPath, "\n" + await File.ReadAllTextAsync(_authority.AuthorityPath));
-        await using TestServer server = Start(_authority.Issue("server", "localhost"), ("tls-client-ca", old.AuthorityPath));
+        using TestCa old = new("old");
+        await File.AppendAllTextAsync(old.CaPath, "\n" + await File.ReadAllTextAsync(_ca.CaPath));
+        await using TestServer server = Start(_ca.Issue("server", "localhost"), ("tls-client-ca", old.CaPath));
         using HttpClient leaving = Client(server, old.Issue("me", "me"));
-        using HttpClient staying = Client(server, _authority.Issue("me", "me"));
+        using HttpClient staying = Client(server, _ca.Issue("me", "me"));
         await TestServer.UntilAsync(async () => (await staying.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
         using StreamReader ended = new(await leaving.GetStreamAsync("/v1/watch?key=k"));
         using StreamReader open = new(await staying.GetStreamAsync("/v1/watch?key=k"));
 
-        File.Copy(_authority.AuthorityPath, old.AuthorityPath, overwrite: true);
+        File.Copy(_ca.CaPath, old.CaPath, overwrite: true);
 
         await Assert.ThrowsAnyAsync<IOException>(() => ended.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(2)));
         await Assert.ThrowsAnyAsync<HttpRequestException>(() => leaving.GetStringAsync("/livez"));
@@ -90,13 +90,13 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public async Task Http2_FloodOfPings_IsClosed()
     {
-        await using TestServer server = Start(_authority.Issue("server", "localhost"));
+        await using TestServer server = Start(_ca.Issue("server", "localhost"));
         using TcpClient connection = new("127.0.0.1", server.BaseAddress.Port);
         await using SslStream tls = new(connection.GetStream());
         await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
         {
             TargetHost = "localhost",
-            CertificateChainPolicy = _authority.Policy,
+            CertificateChainPolicy = _ca.Policy,
             ApplicationProtocols = [SslApplicationProtocol.Http2],
         });
 
@@ -106,13 +106,13 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public async Task ClientCertificate_NamesAUrlForItsIssuer_IsRefusedWithoutFetchingIt()
     {
-        await using TestServer server = Start(_authority.Issue("server", "localhost"), ("tls-client-ca", _authority.AuthorityPath));
+        await using TestServer server = Start(_ca.Issue("server", "localhost"), ("tls-client-ca", _ca.CaPath));
         using TcpListener trap = new(IPAddress.Loopback, 0);
         trap.Start();
-        using TestAuthority foreign = new("foreign");
-        using HttpClient stranger = Client(server, foreign.Issue("me", "me", issuerUrl: $"http://{trap.LocalEndpoint}/"));
+        using TestCa foreign = new("foreign");
+        using HttpClient untrusted = Client(server, foreign.Issue("me", "me", issuerUrl: $"http://{trap.LocalEndpoint}/"));
 
-        await Assert.ThrowsAnyAsync<HttpRequestException>(() => stranger.GetStringAsync("/livez"));
+        await Assert.ThrowsAnyAsync<HttpRequestException>(() => untrusted.GetStringAsync("/livez"));
 
         Assert.False(trap.Pending());
     }
@@ -120,10 +120,10 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public void Certificate_ReplacedByAnExpiredOne_Stays()
     {
-        using TlsFiles files = new(_authority.Issue("server", "localhost"), "clients", (_, _) => [], NullLogger.Instance);
+        using TlsFiles files = new(_ca.Issue("server", "localhost"), "clients", (_, _) => [], NullLogger.Instance);
         TlsCredentials valid = files.Current;
 
-        _authority.Issue("server", "localhost", isExpired: true);
+        _ca.Issue("server", "localhost", isExpired: true);
         files.Reload();
 
         Assert.Same(valid, files.Current);
@@ -132,7 +132,7 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public async Task Status_ShowsWhenTheCertificateExpires()
     {
-        await using TestServer server = Start(_authority.Issue("server", "localhost"));
+        await using TestServer server = Start(_ca.Issue("server", "localhost"));
         using HttpClient client = Client(server);
         await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
 
@@ -145,9 +145,9 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public async Task StatusAndMetrics_CaExpiresFirst_ShowIt()
     {
-        using TestAuthority intermediate = new("intermediate", _authority, days: 5);
+        using TestCa intermediate = new("intermediate", _ca, days: 5);
         TlsPaths paths = intermediate.Issue("server", "localhost");
-        await File.AppendAllTextAsync(paths.Certificate, "\n" + await File.ReadAllTextAsync(intermediate.AuthorityPath));
+        await File.AppendAllTextAsync(paths.Certificate, "\n" + await File.ReadAllTextAsync(intermediate.CaPath));
         await using TestServer server = Start(paths);
         using HttpClient client = Client(server);
         await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
@@ -165,11 +165,11 @@ public sealed class ClientTlsTests : IDisposable
     [InlineData("short", 5)]
     public void CaNotAfter_AnotherTrustedCaExpires_CountsOnlyIfNoneRemains(string trusted, int days)
     {
-        using TestAuthority other = new("other", days: 5);
-        TlsPaths paths = _authority.Issue("server", "localhost");
-        string authorities = string.Join('\n', trusted.Split(' ').Select(name => File.ReadAllText((name == "own" ? _authority : other).AuthorityPath)));
+        using TestCa other = new("other", days: 5);
+        TlsPaths paths = _ca.Issue("server", "localhost");
+        string caBundle = string.Join('\n', trusted.Split(' ').Select(name => File.ReadAllText((name == "own" ? _ca : other).CaPath)));
 
-        TlsCredentials read = TlsCredentials.Read(File.ReadAllText(paths.Certificate), File.ReadAllText(paths.Key), authorities);
+        TlsCredentials read = TlsCredentials.Read(File.ReadAllText(paths.Certificate), File.ReadAllText(paths.Key), caBundle);
 
         Assert.InRange(read.CaNotAfter!.Value, DateTime.UtcNow.AddDays(days - 1), DateTime.UtcNow.AddDays(days + 1));
     }
@@ -179,7 +179,7 @@ public sealed class ClientTlsTests : IDisposable
 
     private HttpClient Client(TestServer server, TlsPaths? own = null)
     {
-        SocketsHttpHandler handler = new() { SslOptions = { CertificateChainPolicy = _authority.Policy } };
+        SocketsHttpHandler handler = new() { SslOptions = { CertificateChainPolicy = _ca.Policy } };
         if (own is not null)
         {
             X509Certificate2 certificate = X509Certificate2.CreateFromPemFile(own.Certificate, own.Key);
@@ -195,7 +195,7 @@ public sealed class ClientTlsTests : IDisposable
         using TcpClient connection = new();
         await connection.ConnectAsync(IPAddress.Loopback, server.BaseAddress.Port);
         await using SslStream tls = new(connection.GetStream());
-        await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions { TargetHost = "localhost", CertificateChainPolicy = _authority.Policy });
+        await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions { TargetHost = "localhost", CertificateChainPolicy = _ca.Policy });
         return tls.RemoteCertificate!.GetSerialNumberString();
     }
 }

@@ -12,9 +12,9 @@ namespace RaftStore.Server.Tests.Security;
 /// <summary>TLS between nodes.</summary>
 public sealed class PeerTlsTests : IDisposable
 {
-    private readonly TestAuthority _authority = new();
+    private readonly TestCa _ca = new();
 
-    public void Dispose() => _authority.Dispose();
+    public void Dispose() => _ca.Dispose();
 
     [Fact]
     public void Frames_OfEverySize_ArriveWholeAndInOrder()
@@ -40,40 +40,40 @@ public sealed class PeerTlsTests : IDisposable
     public void Node_WithAnothersCertificate_GetsNowhere() => AssertApart(Of("n1"), Of("n3"));
 
     [Fact]
-    public void Node_WithAnExpiredCertificate_GetsNowhere() => AssertApart(Of("n1"), _authority.Files("n2", NullLogger.Instance, isExpired: true));
+    public void Node_WithAnExpiredCertificate_GetsNowhere() => AssertApart(Of("n1"), _ca.Files("n2", NullLogger.Instance, isExpired: true));
 
     [Fact]
-    public void Node_OfAnotherAuthority_GetsNowhere()
+    public void Node_OfAnotherCa_GetsNowhere()
     {
-        using TestAuthority foreign = new();
+        using TestCa foreign = new();
         AssertApart(Of("n1"), foreign.Files("n2", NullLogger.Instance));
     }
 
     [Fact]
     public void Node_WithoutTls_GetsNowhere() => AssertApart(Of("n1"), null);
 
-    // Defect: founders knew each other's certificates only by the node's name, and refused these.
+    // Defect: initial members knew each other's certificates only by the node's name, and refused these.
     [Fact]
     public async Task Nodes_WhoseCertificatesNameOnlyTheirHost_FormACluster()
     {
         await using HostCluster cluster = new(nodes: 2);
         foreach (string name in cluster.Names)
         {
-            await cluster.StartAsync(cluster.SettingsOf(name) with { PeerTls = _authority.Issue(name, "127.0.0.1") });
+            await cluster.StartAsync(cluster.SettingsOf(name) with { PeerTls = _ca.Issue(name, "127.0.0.1") });
         }
 
         cluster.AwaitLeader();
         Assert.Single(cluster.Names.Select(name => cluster[name].Cluster).Distinct());
     }
 
-    // cert-manager and Vault often hand out only the intermediate authority, and etcd 3.5.30 takes that.
+    // cert-manager and Vault often hand out only the intermediate CA, and etcd 3.5.30 takes that.
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void Nodes_TrustAnIntermediateWithoutItsRoot_MeetOnlyWhomItHasSigned(bool isNamesake)
     {
-        using TestAuthority intermediate = new("issuing", _authority), namesake = new("issuing", _authority);
-        TlsPaths second = (isNamesake ? namesake : intermediate).Issue("n2", "n2") with { Authorities = intermediate.AuthorityPath };
+        using TestCa intermediate = new("issuing", _ca), namesake = new("issuing", _ca);
+        TlsPaths second = (isNamesake ? namesake : intermediate).Issue("n2", "n2") with { Authorities = intermediate.CaPath };
         TlsFiles other = new(second, "nodes", (_, _) => [], NullLogger.Instance);
         if (isNamesake)
         {
@@ -91,7 +91,7 @@ public sealed class PeerTlsTests : IDisposable
 
     [Theory]
     [InlineData("n4", "n4")]
-    [InlineData("n3", "localhost")] // Defect: it was taken for the founder whose name it had been given.
+    [InlineData("n3", "localhost")] // Defect: it was taken for the initial member whose name it had been given.
     public void Newcomer_OnAnotherMembersList_IsAccepted(string name, string certificate) =>
         Assert.True(IsAcceptedByNodeThatWasAway(With(name, "localhost:1"), certificate, witnessList: With(name, "localhost:1")));
 
@@ -114,22 +114,22 @@ public sealed class PeerTlsTests : IDisposable
         Assert.Equal(isAccepted, IsAcceptedByNodeThatWasAway(With("n4", "localhost:1"), "n4", witnessList: PeerNodeHarness.Members(3), trusted: [trusted]));
 
     [Fact]
-    public void Authority_Removed_EndsOpenConnections()
+    public void Ca_Removed_EndsOpenConnections()
     {
-        using TestAuthority next = new("next");
+        using TestCa next = new("next");
         (PeerNodeHarness one, PeerNodeHarness two) = Pair(Of("n1"), Of("n2"));
         using (one)
         using (two)
         {
             Eventually.True(() => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3, "every channel is connected");
 
-            File.Copy(next.AuthorityPath, _authority.AuthorityPath, overwrite: true);
+            File.Copy(next.CaPath, _ca.CaPath, overwrite: true);
 
             Eventually.True(() => one.CountEvents("lost") >= 3 && two.CountEvents("lost") >= 3, "every channel is closed");
         }
     }
 
-    // Defect: the connections still had the old certificates when their authority was removed, and forwarded writes were lost with them.
+    // Defect: the connections still had the old certificates when their CA was removed, and forwarded writes were lost with them.
     [Fact]
     public void Certificate_ReplacedWhileFramesFlow_IsUsedWithoutLosingOne()
     {
@@ -215,5 +215,5 @@ public sealed class PeerTlsTests : IDisposable
         }
     }
 
-    private TlsFiles Of(string host) => _authority.Files(host, NullLogger.Instance);
+    private TlsFiles Of(string host) => _ca.Files(host, NullLogger.Instance);
 }

@@ -9,7 +9,7 @@ public sealed class MemberReachabilityTests
 {
     private static readonly NewMember Added = new("n3", "127.0.0.1:9", null, AutoPromote: true, Instance: 0);
 
-    // Defect: a healthy member was replaced without a question.
+    // Defect: a healthy member was replaced without a check.
     [Fact]
     public async Task Replacement_OldMemberAlive_IsRefusedUntilItStops()
     {

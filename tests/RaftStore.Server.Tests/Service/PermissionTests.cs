@@ -18,19 +18,20 @@ public sealed class PermissionTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _server = await TestServer.StartReadyAsync();
-        string[] rights = [.. Enum.GetValues<RequiredPermission>().Where(right => right is > RequiredPermission.None and < RequiredPermission.Authenticated)
+        string[] permissions = [.. Enum.GetValues<RequiredPermission>()
+            .Where(permission => permission is > RequiredPermission.None and < RequiredPermission.Authenticated)
             .Select(NameOf)];
         await SaveAsync("PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
         await SaveAsync("PUT /v1/auth/roles/keys", $$"""{"permissions":[{"prefix":"{{RouteExamples.Prefix}}","access":"readwrite"}]}""");
         await SaveAsync("PUT /v1/auth/roles/other", """{"permissions":[{"prefix":"open","access":"readwrite"}]}""");
-        foreach (string right in rights)
+        foreach (string permission in permissions)
         {
-            string others = string.Join(',', rights.Where(other => other != right).Select(other => $"\"{other}\""));
-            await SaveAsync($"PUT /v1/auth/roles/{right}", $$"""{"admin":["{{right}}"]}""");
-            await SaveAsync($"PUT /v1/auth/roles/not-{right}", $$"""{"admin":[{{others}}],"permissions":[{"prefix":"","access":"readwrite"}]}""");
+            string others = string.Join(',', permissions.Where(other => other != permission).Select(other => $"\"{other}\""));
+            await SaveAsync($"PUT /v1/auth/roles/{permission}", $$"""{"admin":["{{permission}}"]}""");
+            await SaveAsync($"PUT /v1/auth/roles/not-{permission}", $$"""{"admin":[{{others}}],"permissions":[{"prefix":"","access":"readwrite"}]}""");
         }
 
-        foreach (string role in rights.SelectMany(right => new[] { right, $"not-{right}" }).Concat(["root", "keys", "other"]))
+        foreach (string role in permissions.SelectMany(permission => new[] { permission, $"not-{permission}" }).Concat(["root", "keys", "other"]))
         {
             _tokens[role] = (string)(await SaveAsync("POST /v1/auth/tokens", $$"""{"name":"{{role}}","roles":["{{role}}"]}"""))["token"]!;
         }
@@ -84,7 +85,7 @@ public sealed class PermissionTests : IAsyncLifetime
         }
     }
 
-    private static string NameOf(RequiredPermission right) => (right & ~RequiredPermission.OrSelf).ToString().ToLowerInvariant();
+    private static string NameOf(RequiredPermission permission) => (permission & ~RequiredPermission.OrSelf).ToString().ToLowerInvariant();
 
     /// <summary>Asks for a route.</summary>
     /// <returns>401 or 403 if the caller was refused; otherwise 0.</returns>
@@ -92,17 +93,18 @@ public sealed class PermissionTests : IAsyncLifetime
     {
         using HttpRequestMessage request = RouteExamples.Make(Server.BaseAddress, route, method);
         request.Headers.Authorization = role is null ? null : new AuthenticationHeaderValue("Bearer", _tokens[role]);
-        using HttpResponseMessage answer = await Server.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        using HttpResponseMessage response = await Server.Client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
         if (route.Etcd is null)
         {
-            return (int)answer.StatusCode is 401 or 403 ? (int)answer.StatusCode : 0;
+            return (int)response.StatusCode is 401 or 403 ? (int)response.StatusCode : 0;
         }
 
         // A watch is refused in its first message, and the stream stays open.
         byte[] first = new byte[RouteExamples.IsStream(route) ? 1000 : 0];
-        string said = first.Length == 0 ? await answer.Content.ReadAsStringAsync()
-            : Encoding.UTF8.GetString(first, 0, await (await answer.Content.ReadAsStreamAsync()).ReadAtLeastAsync(first, 64, throwOnEndOfStream: false));
-        said += string.Concat(answer.Headers.Concat(answer.TrailingHeaders).Where(header => header.Key == "grpc-message").SelectMany(header => header.Value));
+        string said = first.Length == 0 ? await response.Content.ReadAsStringAsync()
+            : Encoding.UTF8.GetString(first, 0, await (await response.Content.ReadAsStreamAsync()).ReadAtLeastAsync(first, 64, throwOnEndOfStream: false));
+        said += string.Concat(response.Headers.Concat(response.TrailingHeaders)
+            .Where(header => header.Key == "grpc-message").SelectMany(header => header.Value));
         said = Uri.UnescapeDataString(said);
         return said.Contains("etcdserver: user name is empty", StringComparison.Ordinal) ? 401
             : said.Contains("etcdserver: permission denied", StringComparison.Ordinal) ? 403 : 0;
@@ -115,9 +117,9 @@ public sealed class PermissionTests : IAsyncLifetime
         {
             Content = new StringContent(body, Encoding.UTF8, "application/json"),
         };
-        using HttpResponseMessage answer = await Server.Client.SendAsync(request);
-        string said = await answer.Content.ReadAsStringAsync();
-        Assert.True(answer.IsSuccessStatusCode, $"{target}: {said}");
+        using HttpResponseMessage response = await Server.Client.SendAsync(request);
+        string said = await response.Content.ReadAsStringAsync();
+        Assert.True(response.IsSuccessStatusCode, $"{target}: {said}");
         return JsonNode.Parse(said)!;
     }
 }

@@ -26,9 +26,9 @@ public sealed class OneNode : IAsyncLifetime
     /// <summary>Writes a value and returns its revision.</summary>
     internal async Task<long> PutAsync(string key, string value)
     {
-        using HttpResponseMessage answer = await Client.PutAsync("/v1/kv/" + key, new ByteArrayContent(Encoding.UTF8.GetBytes(value)));
-        Assert.True(answer.IsSuccessStatusCode, await answer.Content.ReadAsStringAsync());
-        return (long)(await JsonAsync(answer))["revision"]!;
+        using HttpResponseMessage response = await Client.PutAsync("/v1/kv/" + key, new ByteArrayContent(Encoding.UTF8.GetBytes(value)));
+        Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
+        return (long)(await JsonAsync(response))["revision"]!;
     }
 
     /// <summary>Sends a request without a body.</summary>
@@ -43,15 +43,15 @@ public sealed class OneNode : IAsyncLifetime
         return await Client.SendAsync(request);
     }
 
-    /// <summary>Sends raw bytes and reads one answer.</summary>
-    internal Task<RawAnswer> RawAsync(string head, byte[]? body = null) => RawHttp.SendAsync(BaseAddress, head, body ?? []);
+    /// <summary>Sends raw bytes and reads one response.</summary>
+    internal Task<RawResponse> RawAsync(string head, byte[]? body = null) => RawHttp.SendAsync(BaseAddress, head, body ?? []);
 
     /// <summary>Sends a raw target with a method and the usual headers.</summary>
-    internal Task<RawAnswer> RawTargetAsync(string method, string target, string body = "") =>
+    internal Task<RawResponse> RawTargetAsync(string method, string target, string body = "") =>
         RawAsync($"{method} {target} HTTP/1.1\r\nHost: localhost\r\nConnection: "
             + $"close\r\n{(method == "PUT" ? $"Content-Length: {body.Length}\r\n" : "")}\r\n", Encoding.ASCII.GetBytes(body));
 
-    internal static async Task<JsonObject> JsonAsync(HttpResponseMessage answer) => JsonNode.Parse(await answer.Content.ReadAsStringAsync())!.AsObject();
+    internal static async Task<JsonObject> JsonAsync(HttpResponseMessage response) => JsonNode.Parse(await response.Content.ReadAsStringAsync())!.AsObject();
 
     /// <summary>A key that no other test uses.</summary>
     internal static string Key([CallerMemberName] string test = "") => test;

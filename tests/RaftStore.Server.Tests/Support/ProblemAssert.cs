@@ -4,25 +4,25 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Support;
 
-/// <summary>Checks error answers.</summary>
+/// <summary>Checks error responses.</summary>
 internal static class ProblemAssert
 {
-    /// <summary>Checks that the answer is exactly that problem, with the right outcome.</summary>
+    /// <summary>Checks that the response is exactly that problem, with the right outcome.</summary>
     /// <returns>Its <c>detail</c>.</returns>
-    public static async Task<string> IsAsync(ProblemType type, HttpResponseMessage answer)
+    public static async Task<string> IsAsync(ProblemType type, HttpResponseMessage response)
     {
-        string text = await answer.Content.ReadAsStringAsync();
-        Assert.True((int)answer.StatusCode == type.Status, $"Expected {type.Status} {type.Name}, got {(int)answer.StatusCode}: {text}");
-        Assert.Equal("application/problem+json", answer.Content.Headers.ContentType?.ToString());
-        return Check(type, JsonNode.Parse(text)!.AsObject(), ProblemWriter.IsWrite(answer.RequestMessage!.Method.Method));
+        string text = await response.Content.ReadAsStringAsync();
+        Assert.True((int)response.StatusCode == type.Status, $"Expected {type.Status} {type.Name}, got {(int)response.StatusCode}: {text}");
+        Assert.Equal("application/problem+json", response.Content.Headers.ContentType?.ToString());
+        return Check(type, JsonNode.Parse(text)!.AsObject(), ProblemWriter.IsWrite(response.RequestMessage!.Method.Method));
     }
 
-    /// <summary>The same for an answer from a raw socket.</summary>
-    public static string Is(ProblemType type, RawAnswer answer, bool isWrite)
+    /// <summary>The same for a response from a raw socket.</summary>
+    public static string Is(ProblemType type, RawResponse response, bool isWrite)
     {
-        Assert.True(answer.Status == type.Status, $"Expected {type.Status} {type.Name}, got {answer.Status}: {answer.Text}");
-        Assert.Equal("application/problem+json", answer.Headers["Content-Type"]);
-        return Check(type, answer.Json, isWrite);
+        Assert.True(response.Status == type.Status, $"Expected {type.Status} {type.Name}, got {response.Status}: {response.Text}");
+        Assert.Equal("application/problem+json", response.Headers["Content-Type"]);
+        return Check(type, response.Json, isWrite);
     }
 
     private static string Check(ProblemType type, JsonObject problem, bool isWrite)

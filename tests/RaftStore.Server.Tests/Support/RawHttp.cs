@@ -5,8 +5,8 @@ using System.Text.Json.Nodes;
 
 namespace RaftStore.Server.Tests.Support;
 
-/// <summary>An answer read from a raw socket.</summary>
-internal sealed record RawAnswer(int Status, IReadOnlyDictionary<string, string> Headers, byte[] Body)
+/// <summary>A response read from a raw socket.</summary>
+internal sealed record RawResponse(int Status, IReadOnlyDictionary<string, string> Headers, byte[] Body)
 {
     public string Text => Encoding.UTF8.GetString(Body);
 
@@ -19,7 +19,7 @@ internal static class RawHttp
     private const int TimeoutMs = 60_000;
 
     /// <summary>Sends head and body, and reads until the server closes. The head must ask the server to close.</summary>
-    public static async Task<RawAnswer> SendAsync(Uri server, string head, byte[] body)
+    public static async Task<RawResponse> SendAsync(Uri server, string head, byte[] body)
         => Parse(await ExchangeAsync(server, [.. Encoding.Latin1.GetBytes(head), .. body]));
 
     /// <summary>Sends bytes, and reads until the server closes.</summary>
@@ -35,11 +35,11 @@ internal static class RawHttp
         return received.ToArray();
     }
 
-    /// <summary>Parses one answer, chunked or not.</summary>
-    public static RawAnswer Parse(byte[] bytes)
+    /// <summary>Parses one response, chunked or not.</summary>
+    public static RawResponse Parse(byte[] bytes)
     {
         int headEnd = bytes.AsSpan().IndexOf("\r\n\r\n"u8);
-        Assert.True(headEnd > 0, $"No answer: '{Encoding.Latin1.GetString(bytes)}'");
+        Assert.True(headEnd > 0, $"No response: '{Encoding.Latin1.GetString(bytes)}'");
         string[] lines = Encoding.Latin1.GetString(bytes, 0, headEnd).Split("\r\n");
         Dictionary<string, string> headers = new(StringComparer.OrdinalIgnoreCase);
         foreach (string line in lines.Skip(1))
@@ -50,7 +50,7 @@ internal static class RawHttp
 
         byte[] body = bytes[(headEnd + 4)..];
         int status = int.Parse(lines[0].Split(' ')[1], CultureInfo.InvariantCulture);
-        return new RawAnswer(status, headers, headers.TryGetValue("Transfer-Encoding", out string? coding) && coding == "chunked" ? Unchunk(body) : body);
+        return new RawResponse(status, headers, headers.TryGetValue("Transfer-Encoding", out string? coding) && coding == "chunked" ? Unchunk(body) : body);
     }
 
     private static byte[] Unchunk(byte[] body)
@@ -60,7 +60,7 @@ internal static class RawHttp
         while (true)
         {
             int end = place + body.AsSpan(place).IndexOf("\r\n"u8);
-            Assert.True(end >= place, "The last chunk is missing: the answer is incomplete.");
+            Assert.True(end >= place, "The last chunk is missing: the response is incomplete.");
             int length = int.Parse(Encoding.ASCII.GetString(body, place, end - place), NumberStyles.HexNumber, CultureInfo.InvariantCulture);
             if (length == 0)
             {

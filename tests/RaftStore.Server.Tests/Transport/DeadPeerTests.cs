@@ -8,14 +8,14 @@ namespace RaftStore.Server.Tests.Transport;
 /// <summary>The evidence that the transport gives of a peer's death.</summary>
 public sealed class DeadPeerTests : IDisposable
 {
-    private readonly TestAuthority _authority = new();
+    private readonly TestCa _ca = new();
     private readonly Configuration _members = PeerNodeHarness.Members(2);
     private readonly List<PeerNodeHarness> _nodes = [];
 
     public void Dispose()
     {
         _nodes.ForEach(node => node.Dispose());
-        _authority.Dispose();
+        _ca.Dispose();
     }
 
     [Theory]
@@ -74,7 +74,7 @@ public sealed class DeadPeerTests : IDisposable
     private PeerNodeHarness Start(uint id, bool hasTls)
     {
         PeerNodeHarness node = PeerNodeHarness.Listen(_members, id, addressOf: member => $"127.0.0.1:{PortOf(member)}",
-            certificates: hasTls ? _authority.Files($"n{id}", NullLogger.Instance) : null);
+            certificates: hasTls ? _ca.Files($"n{id}", NullLogger.Instance) : null);
         lock (_nodes)
         {
             _nodes.Add(node);

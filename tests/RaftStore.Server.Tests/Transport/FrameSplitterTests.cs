@@ -90,21 +90,21 @@ public sealed class FrameSplitterTests
     }
 
     [Fact]
-    public void Cutter_SharedRoom_IsReturnedAfterFrameOrConnection()
+    public void Splitter_SharedCapacity_IsReturnedAfterFrameOrConnection()
     {
         byte[] frame = TestFrames.Make(3_000_000, 1);
-        FrameMemoryLimit room = new(3_000_000);
-        FrameSplitter Cutter() => new(_ => null, PeerFrames.MaxLengthBytes, room);
-        Assert.Null(Feed(Cutter(), frame, 50_000));
+        FrameMemoryLimit memoryLimit = new(3_000_000);
+        FrameSplitter Splitter() => new(_ => null, PeerFrames.MaxLengthBytes, memoryLimit);
+        Assert.Null(Feed(Splitter(), frame, 50_000));
 
-        FrameSplitter one = Cutter();
+        FrameSplitter one = Splitter();
         Assert.Null(Feed(one, frame.AsSpan(..^1), 50_000));
-        FrameSplitter other = Cutter();
+        FrameSplitter other = Splitter();
         Assert.NotNull(Feed(other, frame, 50_000));
         other.Dispose();
         one.Dispose();
 
-        Assert.Null(Feed(Cutter(), frame, 50_000));
+        Assert.Null(Feed(Splitter(), frame, 50_000));
     }
 
     [Fact]

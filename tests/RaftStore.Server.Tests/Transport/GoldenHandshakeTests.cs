@@ -16,7 +16,7 @@ public sealed class GoldenHandshakeTests
         "525350310C0000001E668F2D"
         + "08081204676F6E6532026E32";
 
-    private const string Answer =
+    private const string ResponseHex =
         "52535031510000004AE8DBDA"
         + "180121887766554433221128AC0232026E323A0A687474703A2F2F623A31400249050000000000000051060000000000"
         + "00005A03623A3260036A090A026E311203613A326A090A026E321203623A327001";
@@ -37,7 +37,7 @@ public sealed class GoldenHandshakeTests
 
     private static readonly HandshakeResponse RefusalSent = new() { Refusal = HandshakeRefusal.Removed, Reason = "gone", Name = "n2" };
 
-    private static readonly HandshakeResponse AnswerSent = new()
+    private static readonly HandshakeResponse ResponseSent = new()
     {
         Version = 1,
         ClusterId = 0x1122334455667788,
@@ -58,7 +58,7 @@ public sealed class GoldenHandshakeTests
     {
         Assert.Equal(Hello, Convert.ToHexString(HandshakeFrames.Encode(HelloSent)));
         Assert.Equal(Refusal, Convert.ToHexString(HandshakeFrames.Encode(RefusalSent)));
-        Assert.Equal(Answer, Convert.ToHexString(HandshakeFrames.Encode(AnswerSent)));
+        Assert.Equal(ResponseHex, Convert.ToHexString(HandshakeFrames.Encode(ResponseSent)));
     }
 
     [Fact]
@@ -66,9 +66,9 @@ public sealed class GoldenHandshakeTests
     {
         Assert.Equal(HelloSent, Read<HandshakeRequest>(Hello));
         Assert.Equal(RefusalSent, Read<HandshakeResponse>(Refusal));
-        HandshakeResponse answer = Read<HandshakeResponse>(Answer)!;
-        Assert.Equal(AnswerSent.InitialMembers.AsEnumerable(), answer.InitialMembers.AsEnumerable());
-        Assert.Equal(AnswerSent, answer with { InitialMembers = AnswerSent.InitialMembers });
+        HandshakeResponse response = Read<HandshakeResponse>(ResponseHex)!;
+        Assert.Equal(ResponseSent.InitialMembers.AsEnumerable(), response.InitialMembers.AsEnumerable());
+        Assert.Equal(ResponseSent, response with { InitialMembers = ResponseSent.InitialMembers });
     }
 
     // A newer version may have more fields.

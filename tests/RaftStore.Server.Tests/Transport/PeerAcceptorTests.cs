@@ -6,7 +6,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Server.Tests.Transport;
 
-/// <summary>What strangers and damaged peers can do on the peer port: nothing.</summary>
+/// <summary>What non-members and damaged peers can do on the peer port: nothing.</summary>
 public sealed class PeerAcceptorTests
 {
     private static readonly PeerLimits Hasty = PeerNodeHarness.Limits with { AcceptTimeoutMs = 200 };
@@ -73,10 +73,10 @@ public sealed class PeerAcceptorTests
 
         socket.Send(Encoding.ASCII.GetBytes(request));
         using StreamReader reader = new(new NetworkStream(socket));
-        string answer = reader.ReadToEnd();
+        string response = reader.ReadToEnd();
 
-        Assert.StartsWith("HTTP/1.1 400 ", answer, StringComparison.Ordinal);
-        Assert.Contains("--listen", answer, StringComparison.Ordinal);
+        Assert.StartsWith("HTTP/1.1 400 ", response, StringComparison.Ordinal);
+        Assert.Contains("--listen", response, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -86,7 +86,7 @@ public sealed class PeerAcceptorTests
         Random random = new(1);
         byte[] noise = new byte[10_000];
         random.NextBytes(noise);
-        byte[][] strangers =
+        byte[][] nonMembers =
         [
             noise,
             [0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xFC, 0x03, 0x03, 0x00],
@@ -94,14 +94,14 @@ public sealed class PeerAcceptorTests
             Announce(length: uint.MaxValue),
             Announce(length: HandshakeFrames.MaxRequestBytes + 1),
         ];
-        foreach (byte[] stranger in strangers)
+        foreach (byte[] nonMember in nonMembers)
         {
             using Socket socket = node.Connect();
-            socket.Send(stranger);
+            socket.Send(nonMember);
             Assert.True(PeerNodeHarness.IsClosedByOtherSide(socket));
         }
 
-        Eventually.True(() => node.Meter.Snapshot.HandshakesRefused == strangers.Length, "every stranger is counted");
+        Eventually.True(() => node.Meter.Snapshot.HandshakesRefused == nonMembers.Length, "every non-member is counted");
         AssertUnchanged(node);
     }
 
@@ -155,7 +155,7 @@ public sealed class PeerAcceptorTests
     }
 
     [Fact]
-    public void Port_FullOfSilentStrangers_StillAcceptsAMember()
+    public void Port_FullOfSilentNonMembers_StillAcceptsAMember()
     {
         using PeerNodeHarness node = Start();
         List<Socket> silent = [];

@@ -165,7 +165,7 @@ internal sealed class PeerNodeHarness : IDisposable
         return HandshakeRules.CreateRequest(sender, Transport.Members.Find(Transport.Self.Id)!, channel);
     }
 
-    /// <summary>Reads the answer to a hello.</summary>
+    /// <summary>Reads the response to a hello.</summary>
     public static HandshakeResponse ReadResponse(Socket socket)
     {
         byte[] header = new byte[HandshakeFrames.HeaderBytes];
@@ -198,7 +198,7 @@ internal sealed class PeerNodeHarness : IDisposable
         while (!target.IsEmpty)
         {
             int count = socket.Receive(target);
-            Assert.True(count > 0, "the connection was closed within an answer");
+            Assert.True(count > 0, "the connection was closed within a response");
             target = target[count..];
         }
     }

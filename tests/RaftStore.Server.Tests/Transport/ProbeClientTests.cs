@@ -26,7 +26,7 @@ public sealed class ProbeClientTests
     }
 
     [Fact]
-    public void Answer_WithEveryField_RoundTrips()
+    public void Response_WithEveryField_RoundTrips()
     {
         PeerInfo said = new()
         {
@@ -55,7 +55,7 @@ public sealed class ProbeClientTests
     {
         using TcpListener web = new(IPAddress.Loopback, 0);
         web.Start();
-        Task answering = Task.Run(async () =>
+        Task responding = Task.Run(async () =>
         {
             using Socket socket = await web.AcceptSocketAsync();
             socket.Send("HTTP/1.1 400 Bad Request\r\n\r\n"u8);
@@ -63,7 +63,7 @@ public sealed class ProbeClientTests
         });
 
         PeerProbeResult wrong = await PeerProbeResult.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerCounterCollector()));
-        await answering;
+        await responding;
         web.Stop();
         PeerProbeResult nobody = await PeerProbeResult.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerCounterCollector()));
 
@@ -81,7 +81,7 @@ public sealed class ProbeClientTests
     [InlineData("n4", NodeStage.Forming, 0UL, 0UL, "is bootstrapping its own cluster")]
     [InlineData("n4", NodeStage.Formed, 1UL, 0UL, "has its old data")]
     [InlineData("n4", NodeStage.Formed, 2UL, 0UL, "of cluster 0000000000000002")]
-    public void JudgeNew_EachAnswer_AcceptsOnlyAnEmptyNode(string name, NodeStage stage, ulong cluster, ulong instance, string? reason)
+    public void JudgeNew_EachResponse_AcceptsOnlyAnEmptyNode(string name, NodeStage stage, ulong cluster, ulong instance, string? reason)
     {
         PeerInfo found = new() { Name = name, Stage = stage, Incarnation = 1, Cluster = new ClusterId(cluster), Instance = instance };
 

@@ -39,7 +39,7 @@ public sealed class SendQueueTests
     }
 
     [Fact]
-    public void Queue_Full_RefusesUntilThereIsRoom()
+    public void Queue_Full_RefusesUntilThereIsCapacity()
     {
         SendQueue queue = new(maxBytes: 100);
         Assert.True(queue.TryAdd(TestFrames.Whole(60, 1)));

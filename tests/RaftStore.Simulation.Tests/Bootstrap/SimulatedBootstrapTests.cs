@@ -11,7 +11,7 @@ public sealed class SimulatedBootstrapTests
 {
     private const ulong Seeds = 100;
 
-    /// <summary>Random faults are rare here, so that many machines get as far as founding. Other faults are timed to hit them there.</summary>
+    /// <summary>Random faults are rare here, so that many machines get as far as the bootstrap. Other faults are timed to hit them there.</summary>
     private static readonly DiscoveryFaults Hard = new()
     {
         Spares = 3,
@@ -32,10 +32,10 @@ public sealed class SimulatedBootstrapTests
         SortedDictionary<string, long> seen = RunAll(Hard);
 
         Assert.Equal((long)Seeds, seen["cluster bootstrapped by discovery"]);
-        foreach (string situation in (string[])["initial member lost power during bootstrap", "initial member resumed its bootstrap",
+        foreach (string coveragePoint in (string[])["initial member lost power during bootstrap", "initial member resumed its bootstrap",
             "initial member's disk lost during bootstrap", "initial member's disk lost before its cluster was formed", "machine joined by discovery"])
         {
-            Assert.True(seen.GetValueOrDefault(situation) > 0, $"'{situation}' never occurred");
+            Assert.True(seen.GetValueOrDefault(coveragePoint) > 0, $"'{coveragePoint}' never occurred");
         }
     }
 
@@ -53,13 +53,13 @@ public sealed class SimulatedBootstrapTests
     [Fact]
     public void SimulatedBootstrap_NoFaults_TakesSeconds()
     {
-        List<string> story = [];
+        List<string> trace = [];
         FaultProfile profile = FaultProfile.Draw(1) with { Machines = 3, Network = NetworkFaults.None, Discovery = new DiscoveryFaults { FaultyMs = 5_000 } };
 
-        Assert.Null(Simulator.Run(1, profile, faultyMs: 0, story.Add).Failure);
+        Assert.Null(Simulator.Run(1, profile, faultyMs: 0, trace.Add).Failure);
 
-        string founded = Assert.Single(story, line => line.Contains(" is bootstrapped by n1, n2, n3, out of 3 ", StringComparison.Ordinal));
-        Assert.InRange(double.Parse(founded.AsSpan(0, 10), CultureInfo.InvariantCulture), 0, 5_000);
+        string bootstrapped = Assert.Single(trace, line => line.Contains(" is bootstrapped by n1, n2, n3, out of 3 ", StringComparison.Ordinal));
+        Assert.InRange(double.Parse(bootstrapped.AsSpan(0, 10), CultureInfo.InvariantCulture), 0, 5_000);
     }
 
     private static SortedDictionary<string, long> RunAll(DiscoveryFaults faults)

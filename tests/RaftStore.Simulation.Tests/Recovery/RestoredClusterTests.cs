@@ -15,7 +15,7 @@ public sealed class RestoredClusterTests
 
     private static readonly RestoredCluster Schedule = new(new ClusterId(7), "n1", "n1:1", Index: 10, Revision: 11);
 
-    // Regression: the snapshot directory's name was not durable when the identity was, so a power cut could leave a node that founds an empty cluster.
+    // Regression: the snapshot directory's name was not durable when the identity was, so a power cut could leave a node that bootstraps an empty cluster.
     [Fact]
     public void Write_PowerCut_LeavesNoIdentityWithoutState()
     {

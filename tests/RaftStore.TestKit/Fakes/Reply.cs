@@ -8,7 +8,7 @@ public sealed record Reply(byte[] Bytes, bool ThenClose = false, bool ThenHang =
     /// <summary>The server closes the connection without sending a byte.</summary>
     public static Reply Close { get; } = new([], ThenClose: true);
 
-    /// <summary>The server never answers.</summary>
+    /// <summary>The server never responds.</summary>
     public static Reply Silence { get; } = new([], ThenHang: true);
 
     public static Reply Json(int status, string body, params string[] headers) => Build(status, Encoding.UTF8.GetBytes(body), headers);

@@ -94,7 +94,7 @@ public sealed class NodeClient : IDisposable
     /// <summary>Whether it serves linearizable reads.</summary>
     public Task<bool> IsReadyAsync() => IsOkAsync("/readyz");
 
-    /// <summary>Whether its process answers.</summary>
+    /// <summary>Whether its process responds.</summary>
     public Task<bool> IsAliveAsync() => IsOkAsync("/livez");
 
     public void Dispose() => _http.Dispose();

@@ -183,7 +183,7 @@ public sealed class TestCluster : IDisposable
 
     public Task HoldsAsync(string what, Func<Task<bool>> condition, TimeSpan? deadline = null) => Eventually.HoldsAsync(what, condition, () => Logs, deadline);
 
-    /// <summary>A number from a node's status; -1 if it does not answer.</summary>
+    /// <summary>A number from a node's status; -1 if it does not respond.</summary>
     public static async Task<long> StatusNumberAsync(TestNode node, string name)
         => await node.Http.JsonAsync("/v1/status") is { } status && status.TryGetProperty(name, out JsonElement value) ? value.GetInt64() : -1;
 

@@ -8,7 +8,7 @@ namespace RaftStore.Verification.Tests.Support;
 /// <param name="Keys">The number of keys.</param>
 /// <param name="Operations">The number of operations.</param>
 /// <param name="UnknownShare">How many writes in a thousand lose their response.</param>
-/// <param name="TellsRevisions">Whether answers contain revisions.</param>
+/// <param name="TellsRevisions">Whether responses contain revisions.</param>
 /// <param name="RevisionStep">The distance between revisions; above 1 there is room for the revisions of unknown writes anywhere.</param>
 internal sealed record SimulatedLoad(int Clients, int Keys, int Operations, int UnknownShare, bool TellsRevisions, int RevisionStep = 1)
 {
@@ -66,13 +66,13 @@ internal sealed class SimulatedStore(SimulatedLoad load, Random random)
         bool isUnknown = request.IsWrite && !request.IsRange && random.Next(1000) < load.UnknownShare;
         Operation? response = null;
         int toEffect = random.Next(load.MaxLatency / 2);
-        int toAnswer = toEffect + 1 + random.Next(load.MaxLatency / 2);
+        int toResponse = toEffect + 1 + random.Next(load.MaxLatency / 2);
         if (!isUnknown || random.Next(2) == 0)
         {
             At(isUnknown ? random.Next(load.MaxLatency * 5) : toEffect, () => response = Apply(request));
         }
 
-        At(toAnswer, () =>
+        At(toResponse, () =>
         {
             _history.Add(isUnknown ? request with { Outcome = OperationOutcome.Unknown } : response! with { CompletedAt = _now });
             At(1 + random.Next(3), () => Send(client));
@@ -130,7 +130,7 @@ internal sealed class SimulatedStore(SimulatedLoad load, Random random)
         return Told(request, _revision) with { Changed = true };
     }
 
-    /// <summary>The store keeps no past: it answers every request from its current state.</summary>
+    /// <summary>The store keeps no past: it serves every request from its current state.</summary>
     private Operation ApplyRange(Operation request) => request with
     {
         AtRevision = request.AtRevision >= 0 ? _revision : -1,

@@ -7,42 +7,42 @@ using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Server.Tests.Security;
 
-/// <summary>An authority, and certificates of it, in a temporary directory.</summary>
-internal sealed class TestAuthority : IDisposable
+/// <summary>A CA, and certificates of it, in a temporary directory.</summary>
+internal sealed class TestCa : IDisposable
 {
     private static readonly DateTimeOffset Now = DateTimeOffset.UtcNow;
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-tls-");
-    private readonly X509Certificate2 _authority;
+    private readonly X509Certificate2 _ca;
 
     /// <param name="name">Its common name.</param>
-    /// <param name="parent">The authority that signs this one; null for a root.</param>
+    /// <param name="parent">The CA that signs this one; null for a root.</param>
     /// <param name="days">How long it is valid from now.</param>
-    public TestAuthority(string name = "test", TestAuthority? parent = null, int days = 730)
+    public TestCa(string name = "test", TestCa? parent = null, int days = 730)
     {
         var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         CertificateRequest request = new("CN=" + name, key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
-        _authority = parent is null ? request.CreateSelfSigned(Now.AddYears(-2), Now.AddDays(days))
-            : request.Create(parent._authority, Now.AddYears(-2), Now.AddDays(days), RandomNumberGenerator.GetBytes(16)).CopyWithPrivateKey(key);
-        File.WriteAllText(AuthorityPath, _authority.ExportCertificatePem());
+        _ca = parent is null ? request.CreateSelfSigned(Now.AddYears(-2), Now.AddDays(days))
+            : request.Create(parent._ca, Now.AddYears(-2), Now.AddDays(days), RandomNumberGenerator.GetBytes(16)).CopyWithPrivateKey(key);
+        File.WriteAllText(CaPath, _ca.ExportCertificatePem());
     }
 
-    public string AuthorityPath => Path.Combine(_directory.FullName, "ca.crt");
+    public string CaPath => Path.Combine(_directory.FullName, "ca.crt");
 
-    /// <summary>Trusts this authority alone.</summary>
+    /// <summary>Trusts this CA alone.</summary>
     public X509ChainPolicy Policy => new()
     {
         TrustMode = X509ChainTrustMode.CustomRootTrust,
         RevocationMode = X509RevocationMode.NoCheck,
-        CustomTrustStore = { _authority },
+        CustomTrustStore = { _ca },
     };
 
     /// <summary>Makes a certificate, or replaces the one in the same files.</summary>
     /// <param name="file">The name of the files.</param>
     /// <param name="host">Whom it names.</param>
     /// <param name="isExpired">Whether it was valid until yesterday.</param>
-    /// <param name="issuerUrl">Where it says that its authority can be fetched.</param>
+    /// <param name="issuerUrl">Where it says that its CA can be fetched.</param>
     /// <param name="onlyUsage">The OID of its only extended key usage; null for any.</param>
     public TlsPaths Issue(string file, string host, bool isExpired = false, string? issuerUrl = null, string? onlyUsage = null)
     {
@@ -71,10 +71,10 @@ internal sealed class TestAuthority : IDisposable
         request.CertificateExtensions.Add(names.Build());
 
         // Unlike the other overload, this one allows a certificate to outlive its CA, as openssl does.
-        using ECDsa signer = _authority.GetECDsaPrivateKey()!;
-        using X509Certificate2 made = request.Create(_authority.SubjectName, X509SignatureGenerator.CreateForECDsa(signer),
+        using ECDsa signer = _ca.GetECDsaPrivateKey()!;
+        using X509Certificate2 made = request.Create(_ca.SubjectName, X509SignatureGenerator.CreateForECDsa(signer),
             Now.AddYears(-1), isExpired ? Now.AddDays(-1) : Now.AddYears(1), RandomNumberGenerator.GetBytes(16));
-        TlsPaths paths = new(Path.Combine(_directory.FullName, file + ".crt"), Path.Combine(_directory.FullName, file + ".key"), AuthorityPath);
+        TlsPaths paths = new(Path.Combine(_directory.FullName, file + ".crt"), Path.Combine(_directory.FullName, file + ".key"), CaPath);
         File.WriteAllText(paths.Key, key.ExportPkcs8PrivateKeyPem());
         File.WriteAllText(paths.Certificate, made.ExportCertificatePem());
         return paths;
@@ -85,7 +85,7 @@ internal sealed class TestAuthority : IDisposable
 
     public void Dispose()
     {
-        _authority.Dispose();
+        _ca.Dispose();
         _directory.Delete(recursive: true);
     }
 }
