@@ -73,8 +73,8 @@ public sealed record UserRevokeRoleRequest
 public sealed record AuthRoleRequest
 {
     [ProtoMember(1)] public string? Role { get; init; }
-    [ProtoMember(2)] public ReadOnlyMemory<byte> Key { get; init; }
-    [ProtoMember(3)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
+    [ProtoMember(2, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
+    [ProtoMember(3, OverwriteList = true)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
 }
 
 [JsonConverter(typeof(EnumNames<PermissionType>))]
@@ -92,8 +92,8 @@ public sealed record Permission
     [JsonPropertyName("permType")]
     public PermissionType PermType { get; init; }
 
-    [ProtoMember(2)] public ReadOnlyMemory<byte> Key { get; init; }
-    [ProtoMember(3)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
+    [ProtoMember(2, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
+    [ProtoMember(3, OverwriteList = true)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
 
     /// <summary>Tells the serializer to omit an empty range end, because etcd's Go client treats an empty field differently from a missing field.</summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;

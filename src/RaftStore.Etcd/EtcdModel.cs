@@ -9,6 +9,7 @@ using ProtoBuf.Meta;
 namespace RaftStore.Etcd;
 
 /// <summary>Serializers for the messages of etcd's API, generated at compile time.</summary>
+/// <remarks>Every bytes field sets <see cref="ProtoMemberAttribute.OverwriteList"/>, so that its last occurrence counts, as protobuf requires.</remarks>
 [ProtoModel]
 [ProtoSerializable(typeof(RangeRequest))]
 [ProtoSerializable(typeof(RangeResponse))]

@@ -19,11 +19,11 @@ public sealed record ResponseHeader
 [ProtoContract]
 public sealed record KeyValue
 {
-    [ProtoMember(1)] public ReadOnlyMemory<byte> Key { get; init; }
+    [ProtoMember(1, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
     [ProtoMember(2)] public long CreateRevision { get; init; }
     [ProtoMember(3)] public long ModRevision { get; init; }
     [ProtoMember(4)] public long Version { get; init; }
-    [ProtoMember(5)] public ReadOnlyMemory<byte> Value { get; init; }
+    [ProtoMember(5, OverwriteList = true)] public ReadOnlyMemory<byte> Value { get; init; }
     [ProtoMember(6)] public long Lease { get; init; }
 
     /// <summary>Called by the serializer. Clients written in Go can tell an empty value from a missing one.</summary>
@@ -51,8 +51,8 @@ public enum SortTarget
 [ProtoContract]
 public sealed record RangeRequest
 {
-    [ProtoMember(1)] public ReadOnlyMemory<byte> Key { get; init; }
-    [ProtoMember(2)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
+    [ProtoMember(1, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
+    [ProtoMember(2, OverwriteList = true)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
     [ProtoMember(3)] public long Limit { get; init; }
     [ProtoMember(4)] public long Revision { get; init; }
     [ProtoMember(5)] public SortOrder SortOrder { get; init; }
@@ -81,8 +81,8 @@ public sealed record RangeResponse
 [ProtoContract]
 public sealed record PutRequest
 {
-    [ProtoMember(1)] public ReadOnlyMemory<byte> Key { get; init; }
-    [ProtoMember(2)] public ReadOnlyMemory<byte> Value { get; init; }
+    [ProtoMember(1, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
+    [ProtoMember(2, OverwriteList = true)] public ReadOnlyMemory<byte> Value { get; init; }
     [ProtoMember(3)] public long Lease { get; init; }
     [ProtoMember(4)] public bool PrevKv { get; init; }
     [ProtoMember(5)] public bool IgnoreValue { get; init; }
@@ -99,8 +99,8 @@ public sealed record PutResponse
 [ProtoContract]
 public sealed record DeleteRangeRequest
 {
-    [ProtoMember(1)] public ReadOnlyMemory<byte> Key { get; init; }
-    [ProtoMember(2)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
+    [ProtoMember(1, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
+    [ProtoMember(2, OverwriteList = true)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
     [ProtoMember(3)] public bool PrevKv { get; init; }
 
     /// <summary>Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means "only this key".</summary>

@@ -7,7 +7,7 @@ namespace RaftStore.Etcd;
 [ProtoContract]
 public sealed record LockRequest
 {
-    [ProtoMember(1)] public ReadOnlyMemory<byte> Name { get; init; }
+    [ProtoMember(1, OverwriteList = true)] public ReadOnlyMemory<byte> Name { get; init; }
     [ProtoMember(2)] public long Lease { get; init; }
 }
 
@@ -15,21 +15,21 @@ public sealed record LockRequest
 public sealed record LockResponse
 {
     [ProtoMember(1)] public ResponseHeader? Header { get; init; }
-    [ProtoMember(2)] public ReadOnlyMemory<byte> Key { get; init; }
+    [ProtoMember(2, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
 }
 
 [ProtoContract]
 public sealed record UnlockRequest
 {
-    [ProtoMember(1)] public ReadOnlyMemory<byte> Key { get; init; }
+    [ProtoMember(1, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
 }
 
 /// <summary>The key that the winner of an election holds while it leads.</summary>
 [ProtoContract]
 public sealed record LeaderKey
 {
-    [ProtoMember(1)] public ReadOnlyMemory<byte> Name { get; init; }
-    [ProtoMember(2)] public ReadOnlyMemory<byte> Key { get; init; }
+    [ProtoMember(1, OverwriteList = true)] public ReadOnlyMemory<byte> Name { get; init; }
+    [ProtoMember(2, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
     [ProtoMember(3)] public long Rev { get; init; }
     [ProtoMember(4)] public long Lease { get; init; }
 }
@@ -37,9 +37,9 @@ public sealed record LeaderKey
 [ProtoContract]
 public sealed record CampaignRequest
 {
-    [ProtoMember(1)] public ReadOnlyMemory<byte> Name { get; init; }
+    [ProtoMember(1, OverwriteList = true)] public ReadOnlyMemory<byte> Name { get; init; }
     [ProtoMember(2)] public long Lease { get; init; }
-    [ProtoMember(3)] public ReadOnlyMemory<byte> Value { get; init; }
+    [ProtoMember(3, OverwriteList = true)] public ReadOnlyMemory<byte> Value { get; init; }
 }
 
 [ProtoContract]
@@ -53,7 +53,7 @@ public sealed record CampaignResponse
 [ProtoContract]
 public sealed record LeaderRequest
 {
-    [ProtoMember(1)] public ReadOnlyMemory<byte> Name { get; init; }
+    [ProtoMember(1, OverwriteList = true)] public ReadOnlyMemory<byte> Name { get; init; }
 }
 
 [ProtoContract]
@@ -73,5 +73,5 @@ public sealed record ResignRequest
 public sealed record ProclaimRequest
 {
     [ProtoMember(1)] public LeaderKey? Leader { get; init; }
-    [ProtoMember(2)] public ReadOnlyMemory<byte> Value { get; init; }
+    [ProtoMember(2, OverwriteList = true)] public ReadOnlyMemory<byte> Value { get; init; }
 }

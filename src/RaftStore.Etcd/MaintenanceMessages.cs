@@ -115,7 +115,7 @@ public sealed record SnapshotResponse
 {
     [ProtoMember(1)] public ResponseHeader? Header { get; init; }
     [ProtoMember(2)] public ulong RemainingBytes { get; init; }
-    [ProtoMember(3)] public ReadOnlyMemory<byte> Blob { get; init; }
+    [ProtoMember(3, OverwriteList = true)] public ReadOnlyMemory<byte> Blob { get; init; }
     [ProtoMember(4)] public string? Version { get; init; }
 }
 

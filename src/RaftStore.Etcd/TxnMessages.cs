@@ -31,13 +31,13 @@ public sealed record Compare
 {
     [ProtoMember(1)] public CompareResult Result { get; init; }
     [ProtoMember(2)] public CompareTarget Target { get; init; }
-    [ProtoMember(3)] public ReadOnlyMemory<byte> Key { get; init; }
+    [ProtoMember(3, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
     [ProtoMember(4)] public long Version { get; init; }
     [ProtoMember(5)] public long CreateRevision { get; init; }
     [ProtoMember(6)] public long ModRevision { get; init; }
-    [ProtoMember(7)] public ReadOnlyMemory<byte> Value { get; init; }
+    [ProtoMember(7, OverwriteList = true)] public ReadOnlyMemory<byte> Value { get; init; }
     [ProtoMember(8)] public long Lease { get; init; }
-    [ProtoMember(64)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
+    [ProtoMember(64, OverwriteList = true)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
 
     /// <summary>Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means "only this key".</summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;

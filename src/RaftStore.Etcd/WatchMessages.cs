@@ -41,8 +41,8 @@ public enum FilterType
 [ProtoContract]
 public sealed record WatchCreateRequest
 {
-    [ProtoMember(1)] public ReadOnlyMemory<byte> Key { get; init; }
-    [ProtoMember(2)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
+    [ProtoMember(1, OverwriteList = true)] public ReadOnlyMemory<byte> Key { get; init; }
+    [ProtoMember(2, OverwriteList = true)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
     [ProtoMember(3)] public long StartRevision { get; init; }
     [ProtoMember(4)] public bool ProgressNotify { get; init; }
     [ProtoMember(5, IsPacked = true)] public List<FilterType>? Filters { get; init; }

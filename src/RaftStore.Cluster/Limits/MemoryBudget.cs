@@ -36,9 +36,9 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>The memory for requests that wait in the fair queues, in bytes. Each priority level may use this many bytes.</summary>
     public long FairQueueBytes => Math.Clamp(totalBytes / 16, CommandBytes, 96 << 20);
 
-    /// <summary>Limits the memory of large gRPC requests, from their arrival until their response. A single connection may use 7/8 of the request memory,
+    /// <summary>Limits the memory of large gRPC requests, from their arrival until their response. A single connection may use about 3/4 of the request memory,
     /// because an application may send all its puts over one connection.</summary>
-    public MemoryLimiter Requests { get; } = new(totalBytes / 8) { ThresholdFactor = 7 };
+    public MemoryLimiter Requests { get; } = new(totalBytes / 8) { ThresholdFactor = 7, ReservedBytes = totalBytes / 64 };
 
     /// <summary>Limits the memory of large responses that clients have not read yet.</summary>
     public MemoryLimiter Responses { get; } = new(totalBytes / 16);

@@ -41,6 +41,9 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     /// <summary>The most memory that one owner (such as a connection) may hold, as a multiple of the limiter's free bytes.</summary>
     public int ThresholdFactor { get; init; } = 1;
 
+    /// <summary>The part of the capacity that only an owner's first permit may use, in bytes. Many busy owners then still leave room for another.</summary>
+    public long ReservedBytes { get; init; }
+
     /// <summary>The maximum size of a permit, in bytes. The maximum is large enough for a key's new and previous value, even at the largest value size and in
     /// any encoding.</summary>
     public long MaxPermitBytes => Math.Max(2 * capacityBytes, 68 << 20);
@@ -58,8 +61,9 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
             OwnerMemoryUsage? holder = _holders.GetValueOrDefault(owner);
             bool isLarge = bytes > capacityBytes / 4;
             long ownLargeBytes = _largeOwner == owner ? _largeBytes : 0;
+            long freeBytes = capacityBytes - (_usedBytes - _largeBytes) - (holder is null ? 0 : ReservedBytes);
             if (isLarge ? _largeBytes > ownLargeBytes || _largeBytes + bytes > MaxPermitBytes
-                : (capacityBytes - (_usedBytes - _largeBytes) - bytes) * ThresholdFactor < (holder?.Bytes ?? 0) - ownLargeBytes)
+                : (freeBytes - bytes) * ThresholdFactor < (holder?.Bytes ?? 0) - ownLargeBytes)
             {
                 return null;
             }

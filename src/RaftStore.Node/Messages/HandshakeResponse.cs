@@ -65,7 +65,7 @@ public sealed record HandshakeResponse
     public bool Firm { get; init; }
 
     /// <summary>The acceptor's member list in the format of <see cref="ConfigurationCodec"/>, if the sender is on that list.</summary>
-    [ProtoMember(15)]
+    [ProtoMember(15, OverwriteList = true)]
     public byte[]? Members { get; init; }
 
     /// <inheritdoc cref="Bootstrap.PeerInfo.UnboundAddresses"/>

@@ -23,6 +23,6 @@ public sealed record SnapshotRecord
     public long LengthBytes { get; init; }
 
     /// <summary>The configuration in the format of <see cref="Raft.Membership.ConfigurationCodec"/>, which the log and snapshot files also use.</summary>
-    [ProtoMember(5)]
+    [ProtoMember(5, OverwriteList = true)]
     public ReadOnlyMemory<byte> Configuration { get; init; }
 }

@@ -7,6 +7,7 @@ using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Etcd;
 
@@ -82,6 +83,37 @@ public sealed class MessageMemoryLimiterTests
         Assert.Equal("etcdserver: request is too large", (await etcd.RefusalAsync(EtcdMethods.Put, put with { Value = new byte[40 << 20] }, gzip)).Message);
         Assert.Equal("etcdserver: request is too large", (await etcd.RefusalAsync(EtcdMethods.Authenticate, login, gzip)).Message);
         Assert.Equal("etcdserver: request is too large", (await etcd.RefusalAsync(EtcdMethods.Authenticate, login)).Message);
+    }
+
+    [Fact]
+    public async Task Request_Compressed_IsChargedAtItsFullSize()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("max-memory", "128MiB"));
+        using EtcdCaller etcd = new(server.BaseAddress);
+        PutRequest put = new() { Key = EtcdCaller.Bytes("k"), Value = new byte[100_000] };
+        Metadata gzip = [new("grpc-internal-encoding-request", "gzip")];
+        MemoryLimiter memory = server.Service<NodeService>().Budget.Requests;
+        MemoryLimiter.Permit[] all = [.. Enumerable.Range(0, 4).Select(_ => memory.TryAcquire(new object(), memory.CapacityBytes / 4)!)];
+
+        Assert.Equal("etcdserver: too many requests", (await etcd.RefusalAsync(EtcdMethods.Put, put, gzip)).Message);
+
+        Array.ForEach(all, permit => permit.Dispose());
+        await etcd.CallAsync(EtcdMethods.Put, put, gzip);
+        await TestServer.UntilAsync(() => Task.FromResult(memory.UsedBytes == 0), "the memory is released");
+    }
+
+    [Fact]
+    public void Request_BesideManyConnectionsThatTakeAllTheyCan_GetsMemory()
+    {
+        MemoryLimiter memory = new MemoryBudget(256 << 20).Requests;
+        object[] greedy = [.. Enumerable.Range(0, 64).Select(_ => new object())];
+        for (int i = 0; i < 1000; i++)
+        {
+            _ = memory.TryAcquire(greedy[i % greedy.Length], 64 << 10);
+        }
+
+        Assert.Null(memory.TryAcquire(greedy[0], 64 << 10));
+        Assert.NotNull(memory.TryAcquire(new object(), 1 << 20));
     }
 
     private static RangeResponse Response(int bytes) => new() { Kvs = [new KeyValue { Value = new byte[bytes] }] };

@@ -3,9 +3,8 @@ using Grpc.Net.Compression;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>The gzip provider for gRPC requests. The decompressed size of a message is limited, because the memory budget counts only the compressed
-/// bytes.</summary>
-internal sealed class BoundedGzip(KvService store) : ICompressionProvider
+/// <summary>The gzip provider for gRPC requests. It limits the decompressed size of a message, and charges that size to the memory budget.</summary>
+internal sealed class BoundedGzip(KvService store, MessageMemoryLimiter memory) : ICompressionProvider
 {
     /// <summary>etcd allows a gRPC message to exceed the request size limit by this many bytes.</summary>
     private const int OverheadBytes = 512 << 10;
@@ -30,6 +29,7 @@ internal sealed class BoundedGzip(KvService store) : ICompressionProvider
         for (int count; (count = compressed.Read(buffer)) > 0;)
         {
             message.Write(message.Length + count <= maxBytes ? buffer[..count] : throw EtcdErrors.Invalid("request is too large"));
+            memory.HoldRequest(message.Length);
         }
 
         message.Position = 0;

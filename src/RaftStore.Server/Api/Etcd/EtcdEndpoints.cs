@@ -20,7 +20,8 @@ internal sealed class EtcdEndpoints(
     public static void AddServices(IServiceCollection services)
     {
         services.AddGrpc(grpc => (grpc.MaxReceiveMessageSize, grpc.IgnoreUnknownServices) = (HardLimits.MaxValueBytes + MessageOverheadBytes, true));
-        services.AddOptions<GrpcServiceOptions>().PostConfigure<KvService>((grpc, store) => grpc.CompressionProviders = [new BoundedGzip(store)]);
+        services.AddOptions<GrpcServiceOptions>()
+            .PostConfigure<KvService, MessageMemoryLimiter>((grpc, store, memory) => grpc.CompressionProviders = [new BoundedGzip(store, memory)]);
         services.AddSingleton<IErrorFormat, EtcdErrorFormat>().AddSingleton<EtcdInterceptor>().AddSingleton<JsonGateway>().AddSingleton<EtcdMethodMapper>()
             .AddSingleton(provider => new MessageMemoryLimiter(provider.GetRequiredService<NodeService>().Budget))
             .AddSingleton<IServiceMethodProvider<EtcdMethodMapper>>(provider => provider.GetRequiredService<EtcdMethodMapper>());

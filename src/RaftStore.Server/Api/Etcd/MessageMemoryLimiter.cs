@@ -36,6 +36,9 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     private static readonly Problem TooManyParts = new(ProblemType.ValueTooLarge,
         "The request has too many parts for this node's memory budget (--max-memory). Split it.");
 
+    /// <summary>The body of the current gRPC call. The gRPC library passes no context to decompressors and deserializers.</summary>
+    private readonly AsyncLocal<MeteredRequestBody> _currentBody = new();
+
     /// <summary>Checks the length of a request that needs no authentication.</summary>
     public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > FreeBytes ? TooLongForPublic : null);
 
@@ -56,7 +59,12 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
         MeteredRequestBody request = new(budget.Requests, context, context.Request.BodyReader, isPublic ? new CancellationTokenSource(PublicTimeout) : null);
         context.Features.Set<IRequestBodyPipeFeature>(request);
         context.Response.RegisterForDispose(request);
+        _currentBody.Value = request;
     }
+
+    /// <summary>Raises the memory that the current gRPC call holds to the given number of bytes. Needs <see cref="LimitRequest"/>.</summary>
+    /// <exception cref="RpcException">The request does not fit into the memory budget now, or is too long for an unauthenticated caller.</exception>
+    public void HoldRequest(long bytes) => _currentBody.Value!.Hold(bytes);
 
     /// <summary>Wraps a gRPC method so that it rejects, before decoding, any request whose decoded objects would exceed the budget.</summary>
     public Method<TRequest, TResponse> LimitDecoding<TRequest, TResponse>(Method<TRequest, TResponse> method)
@@ -66,11 +74,15 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 
         TRequest Read(DeserializationContext message)
         {
-            long maxBytes = budget.Requests.MaxPermitBytes - message.PayloadLength;
-            bool fits = (long)message.PayloadLength * PartBytes / 2 <= maxBytes || (
-                typeof(TRequest) == typeof(TxnRequest) ? (long)TxnRequest.CountParts(message.PayloadAsReadOnlySequence()) * PartBytes <= maxBytes
-                : !HasLists(typeof(TRequest)) || (long)message.PayloadLength * ListFactor <= maxBytes);
-            return fits ? inner.ContextualDeserializer(message) : throw EtcdErrors.Of(TooManyParts);
+            long partBytes = typeof(TRequest) == typeof(TxnRequest) ? (long)TxnRequest.CountParts(message.PayloadAsReadOnlySequence()) * PartBytes : 0;
+            long listBytes = HasLists(typeof(TRequest)) ? (long)message.PayloadLength * ListFactor : 0;
+            if (message.PayloadLength + partBytes + listBytes > budget.Requests.MaxPermitBytes)
+            {
+                throw EtcdErrors.Of(TooManyParts);
+            }
+
+            HoldRequest(message.PayloadLength + partBytes);
+            return inner.ContextualDeserializer(message);
         }
 
         static bool HasLists(Type type) => type == typeof(WatchRequest) || type == typeof(MemberAddRequest) || type == typeof(MemberUpdateRequest);
@@ -83,10 +95,10 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 
     /// <summary>Charges the memory for a transaction's comparisons and operations to the budget.</summary>
     /// <param name="parts">The number of comparisons and operations.</param>
-    /// <returns>The permit; null if the transaction is small.</returns>
+    /// <returns>The permit; null if the transaction is small, or came over gRPC and was charged before decoding.</returns>
     /// <exception cref="RpcException">The transaction does not fit into the memory budget now.</exception>
     public IDisposable? HoldParts(HttpContext context, int parts) =>
-        (long)parts * PartBytes is > FreeBytes and long bytes ? Acquire(budget.Requests, context, bytes) : null;
+        (long)parts * PartBytes is > FreeBytes and long bytes && _currentBody.Value is null ? Acquire(budget.Requests, context, bytes) : null;
 
     /// <summary>Holds the memory for a response until the request ends.</summary>
     /// <param name="response">The response, which is not encoded yet.</param>
@@ -189,7 +201,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
             _permit?.Dispose();
         }
 
-        private void Hold(long bytes)
+        public void Hold(long bytes)
         {
             if (bytes > (_permit?.Bytes ?? FreeBytes))
             {
