@@ -29,7 +29,7 @@ internal static class MemberCommand
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string leader = await session.Client.Members.TransferAsync(session.Parsed.GetValue(to), cancellationToken);
-            session.Print((session.IsJson ? Json.Write(json => json.WriteString("leader", leader)) : $"{leader} is the leader") + "\n");
+            session.Print(session.IsJson ? Json.Line(new(leader), ApiJson.Default.TransferLeadershipResponse) : $"{leader} is the leader\n");
             return ExitCode.Ok;
         });
         return command;
@@ -232,16 +232,10 @@ internal static class MemberCommand
 
     private static void PrintChange(Session session, MemberChangeResponse done, string text)
     {
-        session.Print((session.IsJson ? Json.Write(WriteChange) : text) + "\n");
+        session.Print(session.IsJson ? Json.Line(new(done.Id, done.Warning), AdminJson.Default.MemberChangeOutput) : text + "\n");
         if (done.Warning is { } warning)
         {
             session.Note($"warning: {warning}");
-        }
-
-        void WriteChange(Utf8JsonWriter json)
-        {
-            json.WriteString("id", done.Id);
-            Json.WriteOptional(json, "warning", done.Warning);
         }
     }
 
@@ -249,7 +243,7 @@ internal static class MemberCommand
     {
         if (session.IsJson)
         {
-            session.Print(Json.Write(json => Write(json, cluster)) + "\n");
+            session.Print(Json.Line(ToOutput(cluster), AdminJson.Default.MemberListOutput));
             return;
         }
 
@@ -298,42 +292,10 @@ internal static class MemberCommand
         _ => "",
     };
 
-    private static void Write(Utf8JsonWriter json, ClusterStatus cluster)
-    {
-        bool isFromLeader = IsFromLeader(cluster);
-        json.WriteString("leader", cluster.Leader);
-        PlacementFormatter.WriteZones(json, cluster);
-        json.WriteStartArray("members");
-        foreach (ClusterMember member in cluster.Members)
-        {
-            json.WriteStartObject();
-            json.WriteString("id", member.Id);
-            json.WriteString("name", member.Name);
-            json.WriteString("role", member.Role);
-            PlacementFormatter.Write(json, member);
-            json.WriteString("peer", member.Peer);
-            json.WriteString("client", member.Client);
-            if (isFromLeader)
-            {
-                json.WriteBoolean("healthy", member.Healthy == true);
-            }
-
-            json.WriteBoolean("hasLogSpace", member.HasLogSpace != false);
-            json.WriteBoolean("hasMemory", member.HasMemory != false);
-            if (member.CaughtUp is { } caughtUp)
-            {
-                json.WriteBoolean("caughtUp", caughtUp);
-            }
-
-            if (member.Snapshot is { } snapshot)
-            {
-                json.WriteNumber("snapshotHeldBytes", snapshot.HeldBytes);
-                json.WriteNumber("snapshotBytes", snapshot.Bytes);
-            }
-
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-    }
+    private static MemberListOutput ToOutput(ClusterStatus cluster) => new(
+        cluster.Leader, cluster.Zones, cluster.Zones is null ? null : cluster.ZoneSummary,
+        cluster.Members.Select(member => new MemberOutput(
+            member.Id, member.Name, member.Role, member.Zone, member.LeaderPriority, member.ReadReplica == true ? true : null, member.Peer, member.Client,
+            Healthy: IsFromLeader(cluster) ? member.Healthy == true : null,
+            member.HasLogSpace != false, member.HasMemory != false, member.CaughtUp, member.Snapshot?.HeldBytes, member.Snapshot?.Bytes)));
 }

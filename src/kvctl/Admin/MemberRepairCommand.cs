@@ -62,13 +62,7 @@ internal static class MemberRepairCommand
 
         string how = last.SnapshotIndex == 0
             ? "its own state is trusted" : string.Create(CultureInfo.InvariantCulture, $"it has the leader's state of entry {last.SnapshotIndex}");
-        session.Print((session.IsJson
-            ? Json.Write(json =>
-            {
-                json.WriteString("member", member);
-                json.WriteNumber("snapshotIndex", last.SnapshotIndex);
-            })
-            : $"{member} serves again: {how}") + "\n");
+        session.Print(session.IsJson ? Json.Line(new(member, last.SnapshotIndex), AdminJson.Default.MemberRepairOutput) : $"{member} serves again: {how}\n");
         return ExitCode.Ok;
     }
 

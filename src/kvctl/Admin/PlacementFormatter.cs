@@ -22,26 +22,6 @@ internal static class PlacementFormatter
         }
     }
 
-    public static void Write(Utf8JsonWriter json, ClusterMember? member)
-    {
-        Json.WriteOptional(json, "zone", member?.Zone);
-        Json.WriteOptional(json, "leaderPriority", member?.LeaderPriority);
-        if (member?.ReadReplica == true)
-        {
-            json.WriteBoolean("readReplica", true);
-        }
-    }
-
-    public static void WriteZones(Utf8JsonWriter json, ClusterStatus? cluster)
-    {
-        if (cluster?.Zones is { } zones)
-        {
-            json.WritePropertyName("zones");
-            JsonSerializer.Serialize(json, zones, ApiJson.Default.IReadOnlyListZoneStatus);
-            Json.WriteOptional(json, "zoneSummary", cluster.ZoneSummary);
-        }
-    }
-
     private static string[] Columns(ClusterStatus? cluster, string zone, string priority)
     {
         IReadOnlyList<ClusterMember> members = cluster?.Members ?? [];

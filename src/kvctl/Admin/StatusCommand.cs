@@ -30,7 +30,7 @@ internal static class StatusCommand
 
         if (session.IsJson)
         {
-            session.Print(Json.Write(json => Write(json, view)) + "\n");
+            session.Print(Json.Line(ToOutput(view), AdminJson.Default.StatusOutput));
         }
         else
         {
@@ -151,90 +151,27 @@ internal static class StatusCommand
         ];
     }
 
-    private static void Write(Utf8JsonWriter json, ClusterView view)
-    {
-        Json.WriteOptional(json, "clusterId", view.ClusterId);
-        json.WriteString("leader", view.Leader is { Length: > 0 } leader ? leader : null);
-        json.WriteNumber("term", view.Term);
-        json.WriteNumber("commitIndex", view.CommitIndex);
-        PlacementFormatter.WriteZones(json, view.Cluster);
-        json.WriteStartArray("members");
-        foreach (MemberRow row in view.Rows)
+    private static StatusOutput ToOutput(ClusterView view) => new(
+        view.ClusterId, view.Leader is { Length: > 0 } leader ? leader : null, view.Term, view.CommitIndex,
+        view.Cluster?.Zones, view.Cluster?.Zones is null ? null : view.Cluster.ZoneSummary, view.Rows.Select(row => ToOutput(row, view.CommitIndex)),
+        OtherClusters: view.ForeignNodes.Count == 0 ? null : Json.Element(json =>
         {
-            json.WriteStartObject();
-            Json.WriteOptional(json, "id", row.Status?.Id ?? row.Member?.Id);
-            Json.WriteOptional(json, "name", row.Name);
-            Json.WriteOptional(json, "address", row.Address);
-            json.WriteBoolean("reachable", row.Status is not null);
-            json.WriteString("health", row.Health);
-            Json.WriteOptional(json, "role", row.Status?.Role ?? row.Member?.Role);
-            PlacementFormatter.Write(json, row.Member);
-            Json.WriteOptional(json, "term", row.Status?.Term);
-            Json.WriteOptional(json, "leader", row.Status?.Leader);
-            Json.WriteOptional(json, "commitIndex", row.Status?.CommitIndex);
-            Json.WriteOptional(json, "appliedIndex", row.Status?.AppliedIndex ?? row.Member?.AppliedIndex);
-            Json.WriteOptional(json, "matchIndex", row.Member?.MatchIndex);
-            Json.WriteOptional(json, "lag", row.LagBehind(view.CommitIndex));
-            Json.WriteOptional(json, "revision", row.Status?.Revision);
-            Json.WriteOptional(json, "keys", row.Status?.Keys);
-            Json.WriteOptional(json, "bytes", row.Status?.Bytes);
-            if (row.Status?.Quota is { Alarm: true } quota)
-            {
-                json.WriteString("alarm", quota.ReadOnly ? "read-only" : "nearly-full");
-            }
-
-            if (row.Status?.BackupsFailing == true)
-            {
-                json.WriteBoolean("backupsFailing", true);
-            }
-
-            WriteMemory(json, row.Status?.Memory);
-            Json.WriteOptional(json, "version", row.Version);
-            Json.WriteOptional(json, "rulesVersion", row.Status?.RulesVersion);
-            Json.WriteOptional(json, "maxRulesVersion", row.MaxRulesVersion);
-            if (row.Status?.StateHash is { Index: > 0, Hash: not null } hash)
-            {
-                json.WriteStartObject("stateHash");
-                json.WriteNumber("index", hash.Index);
-                json.WriteString("hash", hash.Hash);
-                json.WriteEndObject();
-            }
-
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        if (view.ForeignNodes.Count > 0)
-        {
-            json.WriteStartObject("otherClusters");
             foreach (ForeignNode node in view.ForeignNodes)
             {
                 json.WriteString(node.Address, node.ClusterId);
             }
+        }));
 
-            json.WriteEndObject();
-        }
-    }
-
-    private static void WriteMemory(Utf8JsonWriter json, MemoryUse? memory)
-    {
-        if (memory is null)
-        {
-            return;
-        }
-
-        json.WriteStartObject("memory");
-        json.WriteNumber("usedBytes", memory.UsedBytes);
-        json.WriteNumber("limitBytes", memory.LimitBytes);
-        json.WriteStartObject("parts");
-        foreach ((string name, long bytes) in memory.Parts ?? new Dictionary<string, long>())
-        {
-            json.WriteNumber(name, bytes);
-        }
-
-        json.WriteEndObject();
-        json.WriteEndObject();
-    }
+    private static MemberStatusOutput ToOutput(MemberRow row, long commitIndex) => new(
+        row.Status?.Id ?? row.Member?.Id, row.Name, row.Address, Reachable: row.Status is not null, row.Health, row.Status?.Role ?? row.Member?.Role,
+        row.Member?.Zone, row.Member?.LeaderPriority, row.Member?.ReadReplica == true ? true : null,
+        row.Status?.Term, row.Status?.Leader, row.Status?.CommitIndex, row.Status?.AppliedIndex ?? row.Member?.AppliedIndex,
+        row.Member?.MatchIndex, row.LagBehind(commitIndex), row.Status?.Revision, row.Status?.Keys, row.Status?.Bytes,
+        Alarm: row.Status?.Quota is { Alarm: true } quota ? (quota.ReadOnly ? "read-only" : "nearly-full") : null,
+        BackupsFailing: row.Status?.BackupsFailing == true ? true : null,
+        Memory: row.Status?.Memory is { } memory ? memory with { Parts = memory.Parts ?? new Dictionary<string, long>() } : null,
+        row.Version, row.Status?.RulesVersion, row.MaxRulesVersion,
+        StateHash: row.Status?.StateHash is { Index: > 0, Hash: not null } hash ? hash : null);
 
     private static string Text(long? number) => number?.ToString(CultureInfo.InvariantCulture) ?? "";
 }

@@ -27,7 +27,7 @@ internal static class AuthCommand
             file.SetToken(session.Endpoints, token.Token!);
             file.Save();
             session.Print(session.IsJson
-                ? Json.Write(json => json.WriteString("expires", token.Expires!.Value)) + "\n" : $"logged in as {user} until {token.Expires!.Value:u}\n");
+                ? Json.Line(new(token.Expires!.Value), AuthJson.Default.LoginOutput) : $"logged in as {user} until {token.Expires!.Value:u}\n");
             if (session.HasCertificate)
             {
                 session.Note("commands with a --cert, or with KVCTL_CERT, use that and not this login");

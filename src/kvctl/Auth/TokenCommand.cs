@@ -52,11 +52,6 @@ internal static class TokenCommand
         return command;
     }
 
-    private static string ToJson(TokenInfo token) => Json.Write(json =>
-    {
-        json.WriteString("name", token.Name);
-        Json.WriteTexts(json, "roles", token.Roles);
-        Json.WriteOptional(json, "expires", token.Expires?.ToString("O"));
-        Json.WriteOptional(json, "token", token.Token);
-    }) + "\n";
+    private static string ToJson(TokenInfo token) =>
+        Json.Line(new(token.Name, token.Roles, token.Expires?.ToString("O"), token.Token), AuthJson.Default.TokenOutput);
 }

@@ -138,7 +138,7 @@ internal sealed class BackupCommand
         {
             if (session.IsJson)
             {
-                session.Print(Json.Write(json => Write(json, catalog)) + "\n");
+                session.Print(ToJson(catalog));
                 continue;
             }
 
@@ -165,11 +165,7 @@ internal sealed class BackupCommand
             isGood &= bad.All(intact.Replaces) && reachesEnd;
             if (session.IsJson)
             {
-                session.Print(Json.Write(json =>
-                {
-                    Write(json, intact);
-                    Json.WriteTexts(json, "unreadable", bad.Select(file => file.Name));
-                }) + "\n");
+                session.Print(ToJson(intact, unreadable: bad.Select(file => file.Name)));
             }
             else
             {
@@ -276,34 +272,10 @@ internal sealed class BackupCommand
         session.Print(end == catalog.LastRevision ? "" : $"gap:        revisions {Number(end + 1)} to {Number(catalog.LastRevision)}\n");
     }
 
-    private static void Write(Utf8JsonWriter json, BackupCatalog catalog)
+    private static string ToJson(BackupCatalog catalog, IEnumerable<string>? unreadable = null)
     {
-        json.WriteString("clusterId", catalog.Cluster.ToString());
-        json.WriteStartArray("backups");
-        foreach (ArchiveFile backup in catalog.Backups.Reverse())
-        {
-            json.WriteStartObject();
-            json.WriteString("name", backup.Name);
-            json.WriteString("time", backup.Time);
-            json.WriteNumber("revision", backup.Revision);
-            json.WriteNumber("bytes", backup.Bytes);
-            json.WriteBoolean("verified", backup.IsVerified);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        json.WriteStartArray("restorable");
-        foreach (RestorableRange range in catalog.Ranges())
-        {
-            json.WriteStartObject();
-            json.WriteNumber("firstRevision", range.FirstRevision);
-            json.WriteString("firstTime", range.FirstTime);
-            json.WriteNumber("lastRevision", range.LastRevision);
-            json.WriteString("lastTime", range.LastTime);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
+        var backups = catalog.Backups.Reverse().Select(file => new BackupOutput(file.Name, file.Time, file.Revision, file.Bytes, file.IsVerified));
+        return Json.Line(new(catalog.Cluster.ToString(), backups, catalog.Ranges(), unreadable), BackupJson.Default.CatalogOutput);
     }
 
     private static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);

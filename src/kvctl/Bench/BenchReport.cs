@@ -31,54 +31,19 @@ internal static class BenchReport
         where result.Stats.Errors.Count > 0
         select $"{TextFormat.Count(result.Clients, "client")}: " + string.Join(", ", result.Stats.Errors.Select(error => $"{error.Key} × {Text(error.Value)}"));
 
-    public static string ToJson(BenchOptions options, string? serverVersion, IReadOnlyList<BenchResult> results) => Json.Write(json =>
-    {
-        json.WriteString("kvctl", Version);
-        json.WriteString("target", options.Target.ToString().ToLowerInvariant());
-        Json.WriteOptional(json, "serverVersion", serverVersion);
-        json.WriteString("workload", options.Workload.ToString().ToLowerInvariant());
-        json.WriteStartArray("endpoints");
-        foreach (Uri endpoint in options.Endpoints)
-        {
-            json.WriteStringValue(endpoint.Authority);
-        }
-
-        json.WriteEndArray();
-        json.WriteNumber("durationSeconds", options.Duration.TotalSeconds);
-        json.WriteNumber("warmupSeconds", options.Warmup.TotalSeconds);
-        json.WriteNumber("valueBytes", options.ValueBytes);
-        json.WriteNumber("keys", options.Keys);
-        if (options.Workload == BenchWorkload.Mixed)
-        {
-            json.WriteNumber("readPercent", options.ReadPercent);
-        }
-
-        json.WriteNumber("seed", options.Seed);
-        json.WriteNumber("generatorThreads", options.Threads ?? Environment.ProcessorCount);
-        WriteMachine(json);
-        json.WriteStartArray("runs");
-        foreach (BenchResult result in results)
-        {
-            WriteResult(json, options, result);
-        }
-
-        json.WriteEndArray();
-    });
+    public static string ToJson(BenchOptions options, string? serverVersion, IReadOnlyList<BenchResult> results) => Json.Serialize(
+        new(Version, options.Target.ToString().ToLowerInvariant(), serverVersion, options.Workload.ToString().ToLowerInvariant(),
+            options.Endpoints.Select(endpoint => endpoint.Authority), options.Duration.TotalSeconds, options.Warmup.TotalSeconds,
+            options.ValueBytes, options.Keys, options.Workload == BenchWorkload.Mixed ? options.ReadPercent : null, options.Seed,
+            options.Threads ?? Environment.ProcessorCount, Machine(), results.Select(result => ToOutput(result, options.Workload == BenchWorkload.Mixed))),
+        BenchJson.Default.BenchOutput);
 
     private static string Version =>
         typeof(BenchReport).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion ?? "unknown";
 
-    private static void WriteMachine(Utf8JsonWriter json)
-    {
-        json.WriteStartObject("machine");
-        json.WriteString("os", RuntimeInformation.OSDescription);
-        json.WriteString("architecture", RuntimeInformation.ProcessArchitecture.ToString().ToLowerInvariant());
-        json.WriteNumber("cores", Environment.ProcessorCount);
-        Json.WriteOptional(json, "cpu", CpuModel());
-        json.WriteNumber("memoryBytes", GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
-        json.WriteString("runtime", RuntimeInformation.FrameworkDescription);
-        json.WriteEndObject();
-    }
+    private static MachineOutput Machine() => new(
+        RuntimeInformation.OSDescription, RuntimeInformation.ProcessArchitecture.ToString().ToLowerInvariant(), Environment.ProcessorCount, CpuModel(),
+        GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, RuntimeInformation.FrameworkDescription);
 
     private static string? CpuModel()
     {
@@ -92,61 +57,19 @@ internal static class BenchReport
         }
     }
 
-    private static void WriteResult(Utf8JsonWriter json, BenchOptions options, BenchResult result)
-    {
-        json.WriteStartObject();
-        json.WriteNumber("clients", result.Clients);
-        json.WriteNumber("operations", result.Stats.Operations);
-        json.WriteNumber("operationsPerSecond", Math.Round(result.PerSecond, 1));
-        WriteLatencies(json, "latencyMs", result.Latencies);
-        if (options.Workload == BenchWorkload.Mixed)
+    private static RunOutput ToOutput(BenchResult result, bool isMixed) => new(
+        result.Clients, result.Stats.Operations, Math.Round(result.PerSecond, 1),
+        LatenciesMs(result.Latencies), isMixed ? LatenciesMs(result.Stats.Reads) : null, isMixed ? LatenciesMs(result.Stats.Writes) : null,
+        result.Stats.Errors, Round(result.PerOperation(result.GeneratorCpu)), Round(result.ServerPerOperation),
+        result.ServerCpu.Select(process => new ProcessOutput(process.Pid, Round(process.Used?.TotalSeconds), Round(result.PerOperation(process.Used)))));
+
+    private static OrderedDictionary<string, double> LatenciesMs(LatencyHistogram latencies) =>
+        new(Percentiles.Select(percentile => KeyValuePair.Create(percentile.Name, Milliseconds(latencies.Percentile(percentile.Percent)))))
         {
-            WriteLatencies(json, "readLatencyMs", result.Stats.Reads);
-            WriteLatencies(json, "writeLatencyMs", result.Stats.Writes);
-        }
+            ["max"] = Milliseconds(latencies.Max),
+        };
 
-        json.WriteStartObject("errors");
-        foreach ((string label, long count) in result.Stats.Errors)
-        {
-            json.WriteNumber(label, count);
-        }
-
-        json.WriteEndObject();
-        WriteOptional(json, "generatorMicrosPerOperation", result.PerOperation(result.GeneratorCpu));
-        WriteOptional(json, "serverMicrosPerOperation", result.ServerPerOperation);
-        json.WriteStartArray("processes");
-        foreach ((int pid, TimeSpan? used) in result.ServerCpu)
-        {
-            json.WriteStartObject();
-            json.WriteNumber("pid", pid);
-            WriteOptional(json, "cpuSeconds", used?.TotalSeconds);
-            WriteOptional(json, "microsPerOperation", result.PerOperation(used));
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        json.WriteEndObject();
-    }
-
-    private static void WriteLatencies(Utf8JsonWriter json, string name, LatencyHistogram latencies)
-    {
-        json.WriteStartObject(name);
-        foreach ((string percentile, double percent) in Percentiles)
-        {
-            json.WriteNumber(percentile, Milliseconds(latencies.Percentile(percent)));
-        }
-
-        json.WriteNumber("max", Milliseconds(latencies.Max));
-        json.WriteEndObject();
-    }
-
-    private static void WriteOptional(Utf8JsonWriter json, string name, double? value)
-    {
-        if (value is { } number)
-        {
-            json.WriteNumber(name, Math.Round(number, 2));
-        }
-    }
+    private static double? Round(double? value) => value is { } number ? Math.Round(number, 2) : null;
 
     private static string[] Cells(BenchOptions options, BenchResult result)
     {

@@ -1,6 +1,5 @@
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Verification;
-using RaftStore.Verification.Coordination;
 using RaftStore.Verification.Operations;
 using RaftStore.Verification.Pages;
 
@@ -76,74 +75,26 @@ internal static class CheckReport
     }
 
     /// <summary>The result as one line of JSON.</summary>
-    public static string ToJson(CheckSummary summary) => Json.Write(json =>
-    {
-        json.WriteString("verdict", summary.Verdict);
-        json.WriteNumber("operations", summary.History.Count);
-        json.WriteNumber("answered", summary.CountOf(OperationOutcome.Ok));
-        json.WriteNumber("notApplied", summary.CountOf(OperationOutcome.NotApplied));
-        json.WriteNumber("unknown", summary.CountOf(OperationOutcome.Unknown));
-        json.WriteNumber("keys", summary.Result.Keys);
-        json.WriteNumber("drivenMs", summary.DurationUs / 1000);
-        json.WriteNumber("longestWithoutWriteMs", (summary.LongestGap.ToUs - summary.LongestGap.FromUs) / 1000);
-        json.WriteNumber("checkMs", (long)summary.Result.Elapsed.TotalMilliseconds);
-        json.WriteNumber("faults", summary.Faults.Count);
-        json.WriteStartArray("leaders");
-        foreach (LeaderTerm led in summary.Leaders)
-        {
-            json.WriteStartObject();
-            json.WriteString("name", led.Leader);
-            json.WriteNumber("term", led.Term);
-            json.WriteNumber("fromMs", led.FromUs / 1000);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        json.WriteNumber("seed", summary.Options.Seed);
-        json.WriteStartObject("stateHash");
-        json.WriteNumber("index", summary.States.Index);
-        foreach ((string node, string hash) in summary.States.Hashes)
-        {
-            json.WriteString(node, hash);
-        }
-
-        json.WriteEndObject();
-        json.WriteStartObject("coordination");
-        foreach ((string name, _, int count) in summary.Coordination.Counts)
-        {
-            json.WriteNumber(name, count);
-        }
-
-        json.WriteEndObject();
-        json.WriteStartArray("violations");
-        foreach (RuleViolation violation in summary.Coordination.RuleViolations)
-        {
-            json.WriteStartObject();
-            json.WriteString("key", violation.Subject);
-            json.WriteString("title", violation.Title);
-            json.WriteString("text", violation.Text);
-            json.WriteEndObject();
-        }
-
-        foreach (Violation violation in summary.Result.Violations)
-        {
-            json.WriteStartObject();
-            json.WriteString("key", violation.Key);
-            json.WriteString("title", violation.Title);
-            json.WriteString("text", violation.Text);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        json.WriteStartArray("troubles");
-        foreach (string problem in Problems(summary))
-        {
-            json.WriteStringValue(problem);
-        }
-
-        json.WriteEndArray();
-        json.WriteString("report", summary.Options.ReportPath);
-    });
+    public static string ToJson(CheckSummary summary) => Json.Serialize(
+        new(summary.Verdict, Operations: summary.History.Count, Answered: summary.CountOf(OperationOutcome.Ok),
+            summary.CountOf(OperationOutcome.NotApplied), summary.CountOf(OperationOutcome.Unknown), summary.Result.Keys,
+            DrivenMs: summary.DurationUs / 1000,
+            LongestWithoutWriteMs: (summary.LongestGap.ToUs - summary.LongestGap.FromUs) / 1000,
+            CheckMs: (long)summary.Result.Elapsed.TotalMilliseconds,
+            summary.Faults.Count, summary.Leaders.Select(led => new LeaderOutput(led.Leader, led.Term, led.FromUs / 1000)), summary.Options.Seed,
+            StateHash: Json.Element(json =>
+            {
+                json.WriteNumber("index", summary.States.Index);
+                foreach ((string node, string hash) in summary.States.Hashes)
+                {
+                    json.WriteString(node, hash);
+                }
+            }),
+            Coordination: summary.Coordination.Counts.ToDictionary(count => count.Name, count => count.Count),
+            Violations: summary.Coordination.RuleViolations.Select(violation => new ViolationOutput(violation.Subject, violation.Title, violation.Text))
+                .Concat(summary.Result.Violations.Select(violation => new ViolationOutput(violation.Key, violation.Title, violation.Text))),
+            Troubles: Problems(summary), summary.Options.ReportPath),
+        CheckJson.Default.CheckOutput);
 
     /// <summary>The verdict, and a note if faults were requested but none was injected.</summary>
     private static string Headline(CheckSummary summary) => VerdictText(summary)

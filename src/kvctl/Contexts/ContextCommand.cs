@@ -55,21 +55,9 @@ internal static class ContextCommand
             ContextFile file = ContextFile.Read(session.Io);
             if (session.IsJson)
             {
-                session.Print(Json.Write(json =>
-                {
-                    Json.WriteOptional(json, "current", file.Current);
-                    json.WriteStartObject("contexts");
-                    foreach (string name in file.Names)
-                    {
-                        json.WriteStartObject(name);
-                        json.WriteString("endpoints", file.Get(name).Endpoints);
-                        Json.WriteOptional(json, "clusterId", file.Get(name).ClusterId);
-                        Json.WriteOptional(json, "cacert", file.Get(name).CaFile);
-                        json.WriteEndObject();
-                    }
-
-                    json.WriteEndObject();
-                }) + "\n");
+                var contexts = file.Names.ToDictionary(
+                    name => name, name => new ContextOutput(file.Get(name).Endpoints, file.Get(name).ClusterId, file.Get(name).CaFile));
+                session.Print(Json.Line(new(file.Current, contexts), ContextJson.Default.ContextListOutput));
             }
             else if (file.Names.Count == 0)
             {

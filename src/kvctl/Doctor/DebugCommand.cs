@@ -59,16 +59,12 @@ internal static class DebugCommand
         ];
         string[] missing = [.. cluster.View.Rows.Where(row => row.Status is null).Select(row => $"{row.Name ?? row.Address}: no response"),
             .. parts.Where(part => part.Reply.Body is null).Select(part => $"{part.Name}: {part.Reply.Failure}")];
-        string manifest = Json.Write(json =>
-        {
-            json.WriteString("time", cluster.Now);
-            json.WriteString("kvctlVersion", typeof(DebugCommand).Assembly.GetName().Version?.ToString(fieldCount: 3));
-            Json.WriteTexts(json, "missing", missing);
-        });
-        Save(path, parts.Prepend(DebugBundleFile.Text("manifest.json", manifest + "\n")));
+        string? version = typeof(DebugCommand).Assembly.GetName().Version?.ToString(fieldCount: 3);
+        string manifest = Json.Line(new(cluster.Now, version, missing), DoctorJson.Default.ManifestOutput);
+        Save(path, parts.Prepend(DebugBundleFile.Text("manifest.json", manifest)));
         Array.ForEach(missing, part => session.Note($"missing in the bundle: {part}"));
         session.Print(session.IsJson
-            ? Json.Write(json => json.WriteString("file", path)) + "\n"
+            ? Json.Line(new(path), DoctorJson.Default.DebugOutput)
             : $"saved the diagnostics of {TextFormat.Count(cluster.Nodes.Count, "member")} to {path}\n");
         return ExitCode.Ok;
     }

@@ -30,24 +30,10 @@ internal sealed class DoctorReport(ClusterDiagnostics cluster)
     public Severity Verdict => Findings.Max(finding => finding.Severity == Severity.Skipped ? Severity.Ok : finding.Severity);
 
     /// <summary>The findings as one line of JSON.</summary>
-    public string ToJson() => Json.Write(json =>
-    {
-        json.WriteString("verdict", NameOf(Verdict));
-        Json.WriteOptional(json, "clusterId", cluster.View.ClusterId);
-        json.WriteStartArray("findings");
-        foreach (Finding finding in Findings)
-        {
-            json.WriteStartObject();
-            json.WriteString("check", finding.Check);
-            json.WriteString("severity", NameOf(finding.Severity));
-            Json.WriteOptional(json, "member", finding.Member);
-            json.WriteString("message", finding.Message);
-            Json.WriteOptional(json, "advice", finding.Advice);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-    }) + "\n";
+    public string ToJson() => Json.Line(
+        new(NameOf(Verdict), cluster.View.ClusterId,
+            Findings.Select(finding => new FindingOutput(finding.Check, NameOf(finding.Severity), finding.Member, finding.Message, finding.Advice))),
+        DoctorJson.Default.DoctorOutput);
 
     /// <summary>The findings as text, with control characters escaped.</summary>
     /// <param name="width">The longest line, in characters.</param>

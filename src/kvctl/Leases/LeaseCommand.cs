@@ -83,7 +83,7 @@ internal static class LeaseCommand
             }
 
             session.Print(session.IsJson
-                ? Json.Write(json => json.WriteNumber("deleted", deleted)) + "\n"
+                ? Json.Line(new(deleted), LeaseJson.Default.RevokeOutput)
                 : $"lease {Text(lease)} ended, {Text(deleted)} {(deleted == 1 ? "key" : "keys")} deleted\n");
             return ExitCode.Ok;
         });
@@ -146,20 +146,7 @@ internal static class LeaseCommand
         ? string.Create(CultureInfo.InvariantCulture, $"{duration.TotalSeconds:0.0}s")
         : string.Create(CultureInfo.InvariantCulture, $"{Math.Floor(duration.TotalSeconds):0}s");
 
-    private static string ToJson(LeaseStatus lease) => Json.Write(json =>
-    {
-        json.WriteString("id", Text(lease.Id));
-        json.WriteNumber("ttlMs", (long)lease.Ttl.TotalMilliseconds);
-        Json.WriteOptional(json, "remainingMs", lease.Remaining is { } remaining ? (long)remaining.TotalMilliseconds : null);
-        if (lease.Keys is { } keys)
-        {
-            json.WriteStartArray("keys");
-            foreach (ReadOnlyMemory<byte> key in keys)
-            {
-                json.WriteBase64StringValue(key.Span);
-            }
-
-            json.WriteEndArray();
-        }
-    }) + "\n";
+    private static string ToJson(LeaseStatus lease) => Json.Line(
+        new(Text(lease.Id), (long)lease.Ttl.TotalMilliseconds, (long?)lease.Remaining?.TotalMilliseconds, lease.Keys?.Select(key => (ReadOnlyMemory<byte>)key)),
+        LeaseJson.Default.LeaseOutput);
 }

@@ -123,11 +123,7 @@ internal static class LockCommand
 
     private static async Task<int> HoldAsync(Session session, ILockHandle held, string text, CancellationToken cancellationToken)
     {
-        session.Print(session.IsJson ? Json.Write(json =>
-        {
-            json.WriteString("name", held.Fence.Lock);
-            json.WriteNumber("token", held.Fence.Token);
-        }) + "\n" : text);
+        session.Print(session.IsJson ? Json.Line(new(held.Fence.Lock, held.Fence.Token), LockJson.Default.LockOutput) : text);
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, held.Lost);
         await Task.Delay(Timeout.Infinite, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return cancellationToken.IsCancellationRequested ? ExitCode.Ok : Lost(session);

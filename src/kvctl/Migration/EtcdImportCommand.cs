@@ -105,14 +105,7 @@ internal static class EtcdImportCommand
         }
 
         session.Print(session.IsJson
-            ? Json.Write(json =>
-            {
-                json.WriteNumber("keys", import.Copied);
-                json.WriteNumber("leases", leases.Count);
-                json.WriteNumber("changes", feed.Seen);
-                json.WriteNumber("different", different.Count);
-                json.WriteBoolean("stillWritten", isWrittenTo);
-            }) + "\n"
+            ? Json.Line(new(import.Copied, leases.Count, feed.Seen, different.Count, isWrittenTo), MigrationJson.Default.EtcdImportOutput)
             : $"{TextFormat.Count(import.Copied, "key")} copied, {TextFormat.Count(feed.Seen, "change")} followed, {TextFormat.Count(leases.Count, "lease")}; "
                 + (different.Count == 0
                     ? "both stores are equal\n" : $"{TextFormat.Count(different.Count, "key")} differ. Does something still write to one of them?\n"));

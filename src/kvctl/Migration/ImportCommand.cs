@@ -120,7 +120,7 @@ internal static class ImportCommand
             throw new UsageException($"{what} is not UTF-8 text; kvctl export writes such files");
         }
 
-        session.Print(session.IsJson ? Json.Write(json => json.WriteNumber("imported", written)) + "\n" : $"imported {TextFormat.Count(written, "key")}\n");
+        session.Print(session.IsJson ? Json.Line(new(written), MigrationJson.Default.ImportOutput) : $"imported {TextFormat.Count(written, "key")}\n");
         return ExitCode.Ok;
     }
 

@@ -153,12 +153,7 @@ internal sealed class MirrorCommand
             MirrorComparison result = await MirrorCutover.CompareAsync(Require(source), destination, isIdle: false, cancellationToken);
             result.Examples.ForEach(session.Note);
             session.Print(session.IsJson
-                ? Json.Write(json =>
-                {
-                    json.WriteNumber("revision", result.Revision);
-                    json.WriteNumber("keys", result.Keys);
-                    json.WriteNumber("different", result.Different);
-                }) + "\n"
+                ? Json.Line(new(result.Revision, result.Keys, result.Different), MirrorJson.Default.MirrorComparisonOutput)
                 : Invariant($"{TextFormat.Count(result.Keys, "key")} compared at the source's revision {result.Revision}; {result.Different} differ\n"));
             return result.Different == 0 ? ExitCode.Ok : ExitCode.CheckFailed;
         });

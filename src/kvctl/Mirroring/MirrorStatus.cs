@@ -68,22 +68,10 @@ internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, 
     }
 
     /// <summary>Formats the status as a JSON object on one line, without a line break.</summary>
-    public string ToJson() => Json.Write(json =>
-    {
-        json.WriteString("prefix", Prefix);
-        json.WriteString("state", State);
-        json.WriteBoolean("consistent", IsConsistent);
-        Json.WriteOptional(json, "source", Checkpoint.Source);
-        json.WriteNumber("revision", Checkpoint.Revision);
-        Json.WriteOptional(json, "lagRevisions", LagRevisions);
-        if (LagSeconds is { } seconds)
-        {
-            json.WriteNumber("lagSeconds", seconds);
-        }
-
-        Json.WriteOptional(json, "keysLeft", Checkpoint.KeysLeft);
-        Json.WriteOptional(json, "foreignWrite", Checkpoint.ForeignWrite);
-    });
+    public string ToJson() => Json.Serialize(
+        new(Encoding.UTF8.GetString(Prefix), State, IsConsistent, Checkpoint.Source, Checkpoint.Revision, LagRevisions, LagSeconds,
+            Checkpoint.KeysLeft, Checkpoint.ForeignWrite),
+        MirrorJson.Default.MirrorStatusOutput);
 
     /// <summary>Prometheus' text format. Unknown values are left out.</summary>
     public string ToMetrics()

@@ -32,15 +32,9 @@ internal static class RequestErrors
     {
         if (isJson)
         {
-            io.Error.WriteLine(Json.Write(json =>
-            {
-                json.WriteString("error", failure.Message);
-                json.WriteString("outcome", failure.MayHaveBeenApplied() ? "unknown" : "not-applied");
-                Json.WriteOptional(json, "status", failure.Status);
-                Json.WriteOptional(json, "type", failure.Type);
-                Json.WriteOptional(json, "detail", failure.Detail);
-                Json.WriteOptional(json, "leader", failure.Leader);
-            }));
+            string outcome = failure.MayHaveBeenApplied() ? "unknown" : "not-applied";
+            ErrorOutput error = new(failure.Message, outcome, failure.Status, failure.Type, failure.Detail, failure.Leader);
+            io.Error.WriteLine(Json.Serialize(error, SessionJson.Default.ErrorOutput));
         }
         else
         {

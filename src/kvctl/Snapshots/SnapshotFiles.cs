@@ -1,3 +1,4 @@
+using RaftStore.Contracts;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
 using RaftStore.Kvctl.Sessions;
@@ -29,7 +30,7 @@ internal static class SnapshotFiles
             return ExitCode.CheckFailed;
         }
 
-        session.Print(session.IsJson ? Json.Write(json => Write(json, file, backup)) + "\n" : Text(backup));
+        session.Print(session.IsJson ? ToJson(file, backup) : Text(backup));
         return ExitCode.Ok;
     });
 
@@ -66,37 +67,18 @@ internal static class SnapshotFiles
             return ExitCode.Unavailable;
         }
 
-        session.Print(session.IsJson ? Json.Write(json => WriteRestored(json, plan, target, from, restored)) + "\n" : Restored(plan, target, from, restored));
+        session.Print(session.IsJson ? ToJson(plan, target, from, restored) : Restored(plan, target, from, restored));
         return ExitCode.Ok;
     }
 
-    /// <summary>Writes the JSON members that describe a snapshot.</summary>
-    public static void Write(Utf8JsonWriter json, string file, BackupFile backup)
-    {
-        json.WriteString("file", file);
-        json.WriteString("clusterId", backup.Cluster.ToString());
-        json.WriteNumber("index", backup.Metadata.LastIncluded.Index);
-        json.WriteNumber("term", backup.Metadata.LastIncluded.Term);
-        json.WriteNumber("revision", backup.Facts.Revision);
-        json.WriteNumber("compactedRevision", backup.Facts.CompactedRevision);
-        json.WriteNumber("keys", backup.Facts.Keys);
-        json.WriteNumber("versions", backup.Facts.Versions);
-        json.WriteNumber("bytes", backup.Facts.StoredBytes);
-        json.WriteNumber("fileBytes", backup.Metadata.LengthBytes);
-        json.WriteString("stateHash", backup.Facts.StateHash);
-        json.WriteStartArray("members");
-        foreach (Member member in backup.Metadata.Configuration.Members)
-        {
-            json.WriteStartObject();
-            json.WriteString("id", member.Id.ToString());
-            json.WriteString("name", member.Name);
-            json.WriteString("role", backup.Metadata.Configuration.IsLearner(member.Id) ? "learner" : "voter");
-            json.WriteString("peer", member.PeerAddress);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-    }
+    /// <summary>Describes a snapshot as one line of JSON.</summary>
+    public static string ToJson(string file, BackupFile backup) => Json.Line(
+        new(file, backup.Cluster.ToString(), backup.Metadata.LastIncluded.Index, backup.Metadata.LastIncluded.Term,
+            backup.Facts.Revision, backup.Facts.CompactedRevision, backup.Facts.Keys, backup.Facts.Versions,
+            Bytes: backup.Facts.StoredBytes, FileBytes: backup.Metadata.LengthBytes, backup.Facts.StateHash,
+            backup.Metadata.Configuration.Members.Select(member => new MemberInfo(
+                member.Id.ToString(), member.Name, backup.Metadata.Configuration.IsLearner(member.Id) ? "learner" : "voter", member.PeerAddress))),
+        SnapshotJson.Default.SnapshotOutput);
 
     /// <summary>Verifies a whole snapshot file, and passes the result to <c>run</c>.</summary>
     private static int WithFile(Session session, string file, Func<BackupFile, int> run)
@@ -182,14 +164,7 @@ internal static class SnapshotFiles
 
         """);
 
-    private static void WriteRestored(Utf8JsonWriter json, RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored)
-    {
-        json.WriteString("clusterId", plan.Cluster.ToString());
-        json.WriteString("name", plan.Name);
-        json.WriteString("data", target.Data);
-        json.WriteNumber("revision", plan.Revision);
-        json.WriteString("fromClusterId", from.ToString());
-        json.WriteNumber("fromRevision", restored.Revision);
-        json.WriteNumber("keys", restored.KeyCount);
-    }
+    private static string ToJson(RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored) => Json.Line(
+        new(plan.Cluster.ToString(), plan.Name, target.Data, plan.Revision, from.ToString(), restored.Revision, restored.KeyCount),
+        SnapshotJson.Default.RestoreOutput);
 }

@@ -101,7 +101,7 @@ internal static class SnapshotSaveCommand
     }
 
     private static void Print(Session session, string file, BackupFile backup) => session.Print(session.IsJson
-        ? Json.Write(json => SnapshotFiles.Write(json, file, backup)) + "\n"
+        ? SnapshotFiles.ToJson(file, backup)
         : string.Create(CultureInfo.InvariantCulture,
             $"saved revision {backup.Facts.Revision} to {file}: {TextFormat.Count(backup.Facts.Keys, "key")}, "
             + $"{backup.Metadata.LengthBytes} bytes, verified\n"));

@@ -11,7 +11,7 @@ internal static class Json
 {
     private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>Serializes one JSON object on one line.</summary>
+    /// <summary>Writes one JSON object on one line, for keys, values and dynamic shapes.</summary>
     public static string Write(Action<Utf8JsonWriter> members)
     {
         var buffer = new ArrayBufferWriter<byte>();
@@ -25,13 +25,19 @@ internal static class Json
         return Encoding.UTF8.GetString(buffer.WrittenSpan);
     }
 
-    /// <summary>Serializes an API record on one line, followed by a line break.</summary>
-    public static string Line<T>(T value, JsonTypeInfo<T> type)
+    /// <summary>A dynamic object inside a record. Unlike a dictionary, it allows mixed types and repeated names.</summary>
+    public static JsonElement Element(Action<Utf8JsonWriter> members) => JsonElement.Parse(Write(members));
+
+    /// <summary>Serializes a record on one line, followed by a line break.</summary>
+    public static string Line<T>(T value, JsonTypeInfo<T> type) => Serialize(value, type) + "\n";
+
+    /// <summary>Serializes a record on one line.</summary>
+    public static string Serialize<T>(T value, JsonTypeInfo<T> type)
     {
         var buffer = new ArrayBufferWriter<byte>();
         using var json = new Utf8JsonWriter(buffer, Options);
         JsonSerializer.Serialize(json, value, type);
-        return Encoding.UTF8.GetString(buffer.WrittenSpan) + "\n";
+        return Encoding.UTF8.GetString(buffer.WrittenSpan);
     }
 
     /// <summary>A streaming writer, for output that may not fit in memory.</summary>
@@ -58,18 +64,6 @@ internal static class Json
         }
 
         json.WriteString("encoding", isText ? "utf8" : "base64");
-    }
-
-    /// <summary>A list of strings.</summary>
-    public static void WriteTexts(Utf8JsonWriter json, string name, IEnumerable<string> texts)
-    {
-        json.WriteStartArray(name);
-        foreach (string text in texts)
-        {
-            json.WriteStringValue(text);
-        }
-
-        json.WriteEndArray();
     }
 
     public static void WriteOptional(Utf8JsonWriter json, string name, string? value)

@@ -1,0 +1,15 @@
+using System.Text.Json.Serialization;
+using RaftStore.Contracts;
+
+namespace RaftStore.Kvctl.Snapshots;
+
+internal sealed record SnapshotOutput(
+    string File, string ClusterId, long Index, long Term, long Revision, long CompactedRevision, long Keys, long Versions, long Bytes, long FileBytes,
+    string StateHash, IEnumerable<MemberInfo> Members);
+
+internal sealed record RestoreOutput(string ClusterId, string Name, string Data, long Revision, string FromClusterId, long FromRevision, long Keys);
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSerializable(typeof(SnapshotOutput))]
+[JsonSerializable(typeof(RestoreOutput))]
+internal sealed partial class SnapshotJson : JsonSerializerContext;
