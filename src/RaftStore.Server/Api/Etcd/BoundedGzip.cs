@@ -22,17 +22,21 @@ internal sealed class BoundedGzip(KvService store, MessageMemoryLimiter memory) 
     /// <inheritdoc/>
     public Stream CreateDecompressionStream(Stream stream)
     {
-        using GZipStream compressed = new(stream, CompressionMode.Decompress);
-        MemoryStream message = new();
-        Span<byte> buffer = stackalloc byte[4096];
+        MemoryStream compressed = new();
+        stream.CopyTo(compressed);
+
+        // Measure the message first, so that a refused request allocates no memory for its decompressed bytes.
+        using GZipStream measured = Open();
+        Span<byte> buffer = stackalloc byte[16 << 10];
         long maxBytes = Math.Max(RequestBytes, store.MaxValueBytes) + OverheadBytes;
-        for (int count; (count = compressed.Read(buffer)) > 0;)
+        for (long length = 0, count; (count = measured.Read(buffer)) > 0;)
         {
-            message.Write(message.Length + count <= maxBytes ? buffer[..count] : throw EtcdErrors.Invalid("request is too large"));
-            memory.HoldRequest(message.Length);
+            length += count;
+            memory.HoldRequest(length <= maxBytes ? length : throw EtcdErrors.Invalid("request is too large"));
         }
 
-        message.Position = 0;
-        return message;
+        return Open();
+
+        GZipStream Open() => new(new MemoryStream(compressed.GetBuffer(), 0, (int)compressed.Length), CompressionMode.Decompress);
     }
 }
