@@ -21,7 +21,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         /// <summary>Any request.</summary>
         All,
 
-        /// <summary>Only reads. The nodes that respond have no leader, so only stale reads succeed.</summary>
+        /// <summary>Only reads. The nodes are too slow to be checked, or they have no leader.</summary>
         Reads,
 
         /// <summary>No request may be sent yet, because the nodes that respond may belong to another cluster.</summary>
@@ -93,7 +93,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         ILookup<string, Uri> clusters = asked.Where(one => one.Id is not null).ToLookup(one => one.Id!, one => one.Endpoint);
         if (clusters.Count == 0)
         {
-            return ClusterIdVerdict.All;
+            return WithoutResponse(limit);
         }
 
         string id = transport.ClusterId ?? clusters.First().Key;
@@ -125,7 +125,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         NodeEndpoint node = _seeds.First(seed => seed.Address == responding[0]);
         if ((await RequestAsync(node, "/v1/cluster", authorization, limit.Token).ConfigureAwait(false)).Response is not { IsSuccess: true } response)
         {
-            return ClusterIdVerdict.All;
+            return WithoutResponse(limit);
         }
 
         ClusterStatus cluster = response.Read(ApiJson.Default.ClusterStatus);
@@ -156,6 +156,10 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         ClientCall call = new(ApiRequest.Get(target) with { OnlyEndpoint = node.Address }, TimeSpan.MaxValue, limit) { Authorization = authorization };
         return transport.SendAsync(node, monitor.Begin(call, node: null, call.Deadline));
     }
+
+    /// <summary>After a timeout, writes wait for another comparison, because a slow node of the wrong cluster would still apply them.</summary>
+    private static ClusterIdVerdict WithoutResponse(CancellationTokenSource limit) =>
+        limit.IsCancellationRequested ? ClusterIdVerdict.Reads : ClusterIdVerdict.All;
 
     private static RaftStoreException Refuse(string why) =>
         new(RaftStoreErrorCode.WrongCluster, WriteOutcome.NotApplied, why) { Type = ErrorTypes.WrongCluster, Detail = why };

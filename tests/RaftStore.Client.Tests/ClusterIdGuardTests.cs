@@ -22,6 +22,27 @@ public sealed class ClusterIdGuardTests
         Assert.Equal((0, 0), (Puts(one), Puts(other)));
     }
 
+    [Theory]
+    [InlineData("/v1/status")]
+    [InlineData("/v1/cluster")]
+    public async Task Put_CheckTimesOutOnce_IsCheckedAgainAndRefused(string slowTarget)
+    {
+        int requests = 0;
+        using ScriptedServer other = new(request =>
+            request.Target == slowTarget && Interlocked.Increment(ref requests) == 1 ? Reply.Silence
+            : request.Target != "/v1/cluster" ? Respond(request, "bb")
+            : Reply.Json(200, $$"""{"clusterId":"bb","members":[{"id":"1","name":"n1","client":"http://{{request.Headers["Host"]}}"}]}"""));
+        using RaftStoreClient client = Clients.Plain(new RaftStoreClientOptions
+        {
+            Endpoints = [ScriptedServer.RefusingEndpoint(), other.Endpoint],
+            ConnectTimeout = TimeSpan.FromSeconds(5),
+            Timeout = TimeSpan.FromSeconds(60),
+        });
+
+        Assert.Equal(RaftStoreErrorCode.WrongCluster, (await Clients.FailsAsync(() => client.PutAsync("k", "v"))).Code);
+        Assert.Equal(0, Puts(other));
+    }
+
     [Fact]
     public async Task Put_SilentEndpointIsNoMember_IsRefused()
     {
