@@ -15,6 +15,9 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
     private volatile bool _isVerified = context.Options.ClusterId is not null || endpoints.All.Length == 1;
     private Task<ClusterIdVerdict>? _comparison;
 
+    /// <summary>The timeout of each step of a comparison. It doubles whenever it expires, so that slow nodes are checked in the end.</summary>
+    private TimeSpan _timeout = context.Options.ConnectTimeout;
+
     /// <summary>The result of comparing the endpoints' cluster ids: which requests may be sent.</summary>
     private enum ClusterIdVerdict
     {
@@ -68,7 +71,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
 
     private async Task<ClusterIdVerdict> CompareAsync(string? authorization)
     {
-        using CancellationTokenSource limit = new(context.Options.ConnectTimeout + TimeoutAfterFirst, context.Options.TimeProvider);
+        using CancellationTokenSource limit = new(_timeout + TimeoutAfterFirst, context.Options.TimeProvider);
         (Uri Endpoint, string? Id)[] asked = await Task.WhenAll(_seeds.Select(async node =>
         {
             AttemptResult result = await RequestAsync(node, "/v1/status", authorization, limit.Token).ConfigureAwait(false);
@@ -121,7 +124,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
     /// of the configured endpoints are unreachable and missing from its member list.</summary>
     private async Task<ClusterIdVerdict> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id, string? authorization)
     {
-        using CancellationTokenSource limit = new(context.Options.ConnectTimeout, context.Options.TimeProvider);
+        using CancellationTokenSource limit = new(_timeout, context.Options.TimeProvider);
         NodeEndpoint node = _seeds.First(seed => seed.Address == responding[0]);
         if ((await RequestAsync(node, "/v1/cluster", authorization, limit.Token).ConfigureAwait(false)).Response is not { IsSuccess: true } response)
         {
@@ -158,8 +161,16 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
     }
 
     /// <summary>After a timeout, writes wait for another comparison, because a slow node of the wrong cluster would still apply them.</summary>
-    private static ClusterIdVerdict WithoutResponse(CancellationTokenSource limit) =>
-        limit.IsCancellationRequested ? ClusterIdVerdict.Reads : ClusterIdVerdict.All;
+    private ClusterIdVerdict WithoutResponse(CancellationTokenSource limit)
+    {
+        if (!limit.IsCancellationRequested)
+        {
+            return ClusterIdVerdict.All;
+        }
+
+        _timeout = ClientContext.Min(_timeout * 2, context.Options.Timeout);
+        return ClusterIdVerdict.Reads;
+    }
 
     private static RaftStoreException Refuse(string why) =>
         new(RaftStoreErrorCode.WrongCluster, WriteOutcome.NotApplied, why) { Type = ErrorTypes.WrongCluster, Detail = why };

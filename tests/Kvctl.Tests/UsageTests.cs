@@ -192,6 +192,23 @@ public sealed class UsageTests
         Assert.Equal(expected, server.Requests[0].Headers.GetValueOrDefault("RaftStore-Cluster"));
     }
 
+    [Theory]
+    [InlineData("1m", null, false)]
+    [InlineData("soon", "--timeout=1m", false)]
+    [InlineData("soon", null, true)]
+    public async Task Timeout_FromTheEnvironment_IsReadUnlessTheOptionIsGiven(string environment, string? option, bool isRefused)
+    {
+        using var server = new ScriptedServer(_ => Reply.Value("v", 5));
+
+        Shell.Ran ran = await Shell.RunAsync(
+            ["get", "k", "--endpoints", server.Endpoint.ToString(), .. option is null ? (string[])[] : [option]],
+            [],
+            isTerminal: false,
+            name => name == "KVCTL_TIMEOUT" ? environment : null);
+
+        Assert.Equal((isRefused, isRefused), (ran.Code != 0, ran.Error.Contains("KVCTL_TIMEOUT", StringComparison.Ordinal)));
+    }
+
     [Fact]
     public async Task Endpoints_FromTheEnvironment_NeedNoScheme()
     {

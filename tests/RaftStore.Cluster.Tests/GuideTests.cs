@@ -47,6 +47,7 @@ public sealed partial class GuideTests
             Environment =
             {
                 ["KVCTL_ENDPOINTS"] = cluster.Nodes[0].ClientAddress.ToString(),
+                ["KVCTL_TIMEOUT"] = "2m",
                 ["PATH"] = $"{cluster.Directory}:{Environment.GetEnvironmentVariable("PATH")}",
             },
         })!;

@@ -29,7 +29,7 @@ public sealed class SecurityGuideTests : IDisposable
 
         for (int i = 0; i < examples.Count; i++)
         {
-            Assert.Equal(examples[i].Groups["printed"].Value.TrimEnd(), printed[i].TrimEnd());
+            Assert.True(examples[i].Groups["printed"].Value.TrimEnd() == printed[i].TrimEnd(), $"{examples[i].Value}\nBut it printed:\n{printed[i]}");
         }
     }
 
@@ -56,6 +56,7 @@ public sealed class SecurityGuideTests : IDisposable
             Environment =
             {
                 ["XDG_CONFIG_HOME"] = Path.Combine(_directory.FullName, "config"),
+                ["KVCTL_TIMEOUT"] = "2m",
                 ["PATH"] = $"{_directory.FullName}:{Environment.GetEnvironmentVariable("PATH")}",
             },
         })!;

@@ -11,7 +11,7 @@ public sealed class MutantRunnerTests
     private const string Within = "600";
 
     /// <summary>Most of the time goes into the build, which takes minutes on a busy machine.</summary>
-    private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(30);
+    private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(60);
 
     [Fact]
     public async Task Suite_EachMutant_IsNoticed()

@@ -19,7 +19,7 @@ internal static class ApiSetup
             .AddSingleton<PrometheusExporter>().AddSingleton<RequestTelemetry>()
             .AddSingleton<ServerMetrics>().AddSingleton<INodeObserver, NodeTelemetry>();
         services.AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>().AddSingleton<UnauthenticatedStreamLimiter>();
-        services.AddSingleton<MemberProxy>();
+        services.AddSingleton<MemberProxy>().AddSingleton<InternalErrorReporter>();
         OpenApiEndpoint.AddServices(services);
         EtcdEndpoints.AddServices(services);
     }

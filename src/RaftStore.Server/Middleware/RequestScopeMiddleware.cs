@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
-using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Server.Connections;
 
@@ -9,11 +8,9 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>Wraps each request. Writes the error response, if any, and records the request in the metrics, the trace and the audit log.</summary>
 /// <remarks>One middleware handles errors, telemetry and auditing, because every additional async middleware costs an allocation per request.</remarks>
-internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService node, CommonHeaders common, RequestTelemetry telemetry, ILoggerFactory loggers)
+internal sealed class RequestScopeMiddleware(
+    RequestDelegate next, NodeService node, CommonHeaders common, RequestTelemetry telemetry, InternalErrorReporter internalErrors)
 {
-    private readonly ILogger _log = loggers.CreateLogger("RaftStore.Http");
-    private readonly LogThrottle _logThrottle = new(intervalMs: 1000);
-
     /// <summary>Runs the rest of the pipeline.</summary>
     public async Task InvokeAsync(HttpContext context)
     {
@@ -63,29 +60,15 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService n
     private static string OutcomeOf(HttpContext context, ApiRequest request) => request.Problem?.Type.Name ?? request.Policy.ErrorFormat?.OutcomeOf(context)
         ?? (context.Response.StatusCode is >= StatusCodes.Status400BadRequest and int status ? status.ToString(CultureInfo.InvariantCulture) : "ok");
 
-    private Problem ToProblem(HttpContext context, Exception exception)
+    private Problem ToProblem(HttpContext context, Exception exception) => exception switch
     {
-        switch (exception)
-        {
-            case AccessDeniedException denied:
-                return Authorizer.Refuse(denied.IsAuthenticated);
-            case RevisionCompactedException compacted:
-                return OutcomeMapper.Of(compacted);
-            case BadHttpRequestException { StatusCode: StatusCodes.Status408RequestTimeout }:
-                return new Problem(ProblemType.RequestTimeout, exception.Message);
-            case BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge }:
-                return new Problem(ProblemType.ValueTooLarge, exception.Message);
-            case BadHttpRequestException:
-                return new Problem(ProblemType.InvalidRequest, exception.Message);
-            default:
-                if (_logThrottle.TryPass(Environment.TickCount64, out _))
-                {
-                    ClientLog.RequestFailed(_log, context.Request.Method, node.StatusOrNull?.Term ?? 0, node.StatusOrNull?.AppliedIndex ?? 0, exception);
-                }
-
-                return new Problem(ProblemType.Internal, "Unexpected error. This node's log has the details.");
-        }
-    }
+        AccessDeniedException denied => Authorizer.Refuse(denied.IsAuthenticated),
+        RevisionCompactedException compacted => OutcomeMapper.Of(compacted),
+        BadHttpRequestException { StatusCode: StatusCodes.Status408RequestTimeout } => new Problem(ProblemType.RequestTimeout, exception.Message),
+        BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge } => new Problem(ProblemType.ValueTooLarge, exception.Message),
+        BadHttpRequestException => new Problem(ProblemType.InvalidRequest, exception.Message),
+        _ => internalErrors.Report(context.Request.Method, exception),
+    };
 
     /// <summary>Writes the error, or aborts a response that has already begun.</summary>
     private void WriteError(HttpContext context, IErrorFormat? format, Problem problem)

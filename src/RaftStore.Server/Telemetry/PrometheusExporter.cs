@@ -119,7 +119,8 @@ internal sealed class PrometheusExporter : IDisposable
                 WriteSample(text, name, [], 0);
             }
 
-            foreach ((Tag[] own, MetricSeries series) in _series.Dictionary.OrderBy(pair => Labels(pair.Key), StringComparer.Ordinal))
+            // The dictionary's own ToArray is atomic. The copy that OrderBy makes would throw if a series were added meanwhile.
+            foreach ((Tag[] own, MetricSeries series) in _series.Dictionary.ToArray().OrderBy(pair => Labels(pair.Key), StringComparer.Ordinal))
             {
                 Tag[] tags = alias?.Relabel(own) ?? own;
                 double sum;

@@ -35,12 +35,12 @@ internal sealed class GlobalOptions
         Recursive = true,
     };
 
-    private readonly Option<string> _timeout = new("--timeout")
+    private readonly Option<string?> _timeout = new("--timeout")
     {
-        Description = "How long one request may take, retries included, such as 500ms or 10s.",
+        Description = "How long one request may take, retries included, such as 500ms or 1m. Each connection attempt may take a tenth of it, and at "
+            + "least 1s. Default: KVCTL_TIMEOUT, else 10s.",
         HelpName = "DURATION",
         Recursive = true,
-        DefaultValueFactory = _ => "10s",
     };
 
     private readonly Option<string> _output = new("--output", "-o")
@@ -96,7 +96,8 @@ internal sealed class GlobalOptions
         var other => throw new UsageException($"--consistency '{other}' must be linearizable or stale"),
     };
 
-    public TimeSpan Timeout(ParseResult parsed) => Durations.Parse("--timeout", parsed.GetValue(_timeout)!);
+    public TimeSpan Timeout(ParseResult parsed, CommandIo io) => parsed.GetValue(_timeout) is { } given ? Durations.Parse("--timeout", given)
+        : Durations.Parse("KVCTL_TIMEOUT", io.Environment("KVCTL_TIMEOUT") is { Length: > 0 } text ? text : "10s");
 
     /// <summary>The TLS options; null for the system's defaults.</summary>
     /// <param name="saved">The CA file of the context in use.</param>

@@ -25,7 +25,7 @@ internal sealed class Session : IDisposable
         Io = io;
         IsJson = options.IsJson(parsed);
         Consistency = options.Consistency(parsed);
-        Timeout = options.Timeout(parsed);
+        Timeout = options.Timeout(parsed, io);
         TargetCluster target = options.Target(parsed, io);
         _tls = new Lazy<SslClientAuthenticationOptions?>(() => options.Tls(parsed, io, target.Context?.CaFile));
         CaFile = options.CaFile(parsed, io);
@@ -94,6 +94,7 @@ internal sealed class Session : IDisposable
             ExactlyOnce = false,
             UnreachableRounds = 4,
             Timeout = Timeout,
+            ConnectTimeout = TimeSpan.FromSeconds(Math.Max(1, Timeout.TotalSeconds / 10)),
             Tls = Tls,
             User = login?[0],
             Password = login?[1],

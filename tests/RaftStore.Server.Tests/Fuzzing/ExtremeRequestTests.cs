@@ -8,6 +8,7 @@ using System.Text.Json;
 using System.Text.RegularExpressions;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Etcd;
 using RaftStore.Server.Tests.Service;
 using RaftStore.Server.Tests.Support;
@@ -112,6 +113,22 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
         }
 
         await AssertNoFailureAsync();
+    }
+
+    /// <summary>Also proves that the other tests would notice a failure.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Handler_ThrowsUnexpectedly_IsLogged(bool isGrpc)
+    {
+        _server.Service<Services.Auth.PasswordHashing>().Dispose();
+
+        using HttpResponseMessage response = await _server.Client.SendAsync(isGrpc
+            ? RouteExamples.MakeGrpc(_server.BaseAddress, "/etcdserverpb.Auth/UserAdd", [0x0A, 1, (byte)'x', 0x12, 1, (byte)'y'])
+            : Json("POST", "/v3/auth/user/add", """{"name":"x","password":"y"}"""));
+
+        Assert.Contains("Unexpected error", $"{response.Headers}{await response.Content.ReadAsStringAsync()}", StringComparison.Ordinal);
+        Assert.StartsWith("System.ObjectDisposedException", Assert.Single(_failures.Lines), StringComparison.Ordinal);
     }
 
     /// <summary>Values of a message's type. The first is ordinary, and each other differs from it in one field.</summary>
@@ -285,7 +302,8 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
 
         public void Add(string line) => Lines.Enqueue(line[..Math.Min(line.Length, 700)]);
 
-        public ILogger CreateLogger(string categoryName) => this;
+        /// <summary>Ignores Kestrel and gRPC, which also log errors when a client disconnects.</summary>
+        public ILogger CreateLogger(string categoryName) => categoryName.StartsWith("RaftStore", StringComparison.Ordinal) ? this : NullLogger.Instance;
 
         public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Error;
 

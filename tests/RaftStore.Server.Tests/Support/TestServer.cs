@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 
 namespace RaftStore.Server.Tests.Support;
 
@@ -10,12 +11,16 @@ internal sealed class TestServer : IAsyncDisposable
     private readonly RaftStoreServer _server;
     private readonly DirectoryInfo _data;
 
+    /// <summary>Logs nothing until a test adds a provider.</summary>
+    private readonly LoggerFactory _loggers = new([], new LoggerFilterOptions { MinLevel = LogLevel.Error });
+
     private TestServer(Dictionary<string, string> settings)
     {
         _data = Directory.CreateTempSubdirectory("raftstore-test-");
         settings.TryAdd("heartbeat-interval", "15ms");
         settings.TryAdd("election-timeout-min", "150ms");
-        _server = RaftStoreServer.StartAsync(new() { DataDirectory = Path.Combine(_data.FullName, "node"), Flags = settings }).GetAwaiter().GetResult();
+        RaftStoreServerOptions options = new() { DataDirectory = Path.Combine(_data.FullName, "node"), Flags = settings, LoggerFactory = _loggers };
+        _server = RaftStoreServer.StartAsync(options).GetAwaiter().GetResult();
         BaseAddress = _server.ClientUrls.Single();
         Client = new HttpClient(new SocketsHttpHandler { AllowAutoRedirect = false }) { BaseAddress = BaseAddress, Timeout = Deadline };
     }
@@ -69,6 +74,7 @@ internal sealed class TestServer : IAsyncDisposable
     {
         Client.Dispose();
         await _server.StopAsync();
+        _loggers.Dispose();
         _data.Delete(recursive: true);
     }
 }

@@ -26,6 +26,25 @@ public sealed class PrometheusExporterTests : IDisposable
     }
 
     [Fact]
+    public async Task Scrape_WhileSeriesAreAdded_Succeeds()
+    {
+        for (int round = 0; round < 100; round++)
+        {
+            using Meter meter = new("race");
+            using PrometheusExporter exporter = new(meter);
+            Counter<long> counter = meter.CreateCounter<long>("a_total");
+            Task adding = Task.Run(() => Enumerable.Range(0, 1000).ToList().ForEach(i => counter.Add(1, new KeyValuePair<string, object?>("i", i))));
+            while (!adding.IsCompleted)
+            {
+                exporter.Scrape();
+                await Task.Yield();
+            }
+
+            Assert.Equal(1000, exporter.Scrape().Count(character => character == '{'));
+        }
+    }
+
+    [Fact]
     public void Counter_WithTags_HasOneSeriesForEachAndEscapesThem()
     {
         Counter<long> counter = _meter.CreateCounter<long>("a_total");

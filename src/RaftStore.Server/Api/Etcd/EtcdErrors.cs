@@ -74,8 +74,7 @@ internal static class EtcdErrors
     public static RpcException Unknown(string message) => new(new Status(StatusCode.Unknown, message));
 
     /// <summary>The error for a caller without permission for a key.</summary>
-    public static RpcException Of(AccessDeniedException denied)
-        =>
+    public static RpcException Of(AccessDeniedException denied) =>
         Of(denied.IsAuthenticated ? Authorizer.Refuse(isAuthenticated: true) : Authorizer.LoginEnded());
 
     /// <summary>Converts an error from the services into etcd's error.</summary>

@@ -8,7 +8,8 @@ namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Maps each method of etcd's API to a gRPC endpoint and to JSON gateway endpoints. All endpoints of one method share a handler and a
 /// policy.</summary>
-internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway gateway, MessageMemoryLimiter memory, IErrorFormat errors)
+internal sealed class EtcdMethodMapper(
+    EtcdInterceptor interceptor, JsonGateway gateway, MessageMemoryLimiter memory, IErrorFormat errors, InternalErrorReporter internalErrors)
     : IServiceMethodProvider<EtcdMethodMapper>
 {
     private static readonly string[] GatewayPrefixes = ["/v3", "/v3beta"];
@@ -120,18 +121,37 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
             responses.WriteOptions = WithoutFlush;
             await (await memory.HoldAsync(http, response, isJson: false) ? ChunkedGrpcResponse.SendAsync(http, response) : responses.WriteAsync(response));
         }
-        catch (AccessDeniedException denied)
+        catch (Exception exception) when (Translate(context, exception) is { } translated)
         {
-            throw EtcdErrors.Of(denied);
-        }
-        catch (RevisionCompactedException compacted)
-        {
-            throw EtcdErrors.Of(OutcomeMapper.Of(compacted));
+            throw translated;
         }
     }
 
-    private Task StreamAsync(ServerCallContext context, Func<EtcdCall, Task> handler) =>
-        interceptor.RunStreamAsync(context.GetHttpContext(), CallOf(context.GetHttpContext(), context.CancellationToken), handler);
+    private async Task StreamAsync(ServerCallContext context, Func<EtcdCall, Task> handler)
+    {
+        try
+        {
+            await interceptor.RunStreamAsync(context.GetHttpContext(), CallOf(context.GetHttpContext(), context.CancellationToken), handler);
+        }
+        catch (Exception exception) when (Translate(context, exception) is { } translated)
+        {
+            throw translated;
+        }
+    }
+
+    /// <summary>Converts a handler's exception for the gRPC library, and logs it if it is unexpected. The library catches all exceptions, so the middleware
+    /// never sees them.</summary>
+    /// <returns>Null if the exception needs no conversion.</returns>
+    private Exception? Translate(ServerCallContext context, Exception exception) => exception switch
+    {
+        RpcException or OperationCanceledException or IOException => null,
+        AccessDeniedException denied => EtcdErrors.Of(denied),
+        RevisionCompactedException => EtcdErrors.Compacted(),
+
+        // The library throws this when a handler responds to a call that the client has cancelled.
+        InvalidOperationException when context.CancellationToken.IsCancellationRequested => new OperationCanceledException(),
+        _ => EtcdErrors.Of(internalErrors.Report(context.Method, exception)),
+    };
 
     /// <summary>Presents the messages of a JSON request as a stream.</summary>
     private sealed class ListStreamReader<T>(List<T> messages) : IAsyncStreamReader<T>
