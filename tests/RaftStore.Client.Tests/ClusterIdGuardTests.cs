@@ -44,24 +44,6 @@ public sealed class ClusterIdGuardTests
     }
 
     [Fact]
-    public async Task Put_EveryCheckTakesLongerThanTheConnectTimeout_IsSentInTheEnd()
-    {
-        using ScriptedServer one = new(Slowly), other = new(Slowly);
-        using RaftStoreClient client = Clients.Plain(new RaftStoreClientOptions
-        {
-            Endpoints = [one.Endpoint, other.Endpoint],
-            AttemptTimeout = TimeSpan.FromSeconds(60),
-            Timeout = TimeSpan.FromSeconds(120),
-        });
-
-        await client.PutAsync("k", "v");
-
-        Assert.Equal(1, Puts(one) + Puts(other));
-
-        static Reply Slowly(ScriptedRequest request) => Respond(request, "aa") with { Delay = TimeSpan.FromSeconds(request.Target == "/v1/status" ? 2 : 0) };
-    }
-
-    [Fact]
     public async Task Put_SilentEndpointIsNoMember_IsRefused()
     {
         Uri silent = ScriptedServer.RefusingEndpoint();

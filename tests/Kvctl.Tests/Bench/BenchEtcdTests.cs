@@ -106,7 +106,7 @@ public sealed class BenchEtcdTests
 
     private static async Task<JsonElement> RunAsync(int code, Uri endpoint, params string[] args)
     {
-        Shell.Ran ran = await Shell.RunAsync([endpoint], ["bench", .. args, "--target", "etcd", "--duration", "1s", "--warmup", "200ms", "-o", "json"]);
+        Shell.Ran ran = await Shell.RunAsync([endpoint], ["bench", .. args, "--target", "etcd", "--duration", "4s", "--warmup", "200ms", "-o", "json"]);
         Assert.True(code == ran.Code, $"exit code {ran.Code}: {ran.Error}");
         return Assert.Single(JsonDocument.Parse(ran.Text).RootElement.GetProperty("runs").EnumerateArray());
     }

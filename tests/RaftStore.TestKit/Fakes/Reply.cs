@@ -3,7 +3,7 @@ using System.Text;
 namespace RaftStore.TestKit.Fakes;
 
 /// <summary>What the scripted server does with one request.</summary>
-public sealed record Reply(byte[] Bytes, bool ThenClose = false, bool ThenHang = false, TimeSpan Delay = default)
+public sealed record Reply(byte[] Bytes, bool ThenClose = false, bool ThenHang = false)
 {
     /// <summary>The server closes the connection without sending a byte.</summary>
     public static Reply Close { get; } = new([], ThenClose: true);

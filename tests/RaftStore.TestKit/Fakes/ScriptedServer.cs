@@ -110,7 +110,6 @@ public sealed class ScriptedServer : IDisposable
                 }
 
                 reply ??= _script(request, Note(request));
-                await Task.Delay(reply.Delay, _stop.Token);
                 await socket.SendAsync(reply.Bytes, _stop.Token);
                 while (reply.ThenHang && await socket.ReceiveAsync(buffer, _stop.Token) > 0)
                 {
