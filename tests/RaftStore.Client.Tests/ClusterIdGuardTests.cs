@@ -28,6 +28,7 @@ public sealed class ClusterIdGuardTests
     public async Task Put_CheckTimesOutOnce_IsCheckedAgainAndRefused(string slowTarget)
     {
         int requests = 0;
+        TimerRecorder timers = new();
         using ScriptedServer other = new(request =>
             request.Target == slowTarget && Interlocked.Increment(ref requests) == 1 ? Reply.Silence
             : request.Target != "/v1/cluster" ? Respond(request, "bb")
@@ -37,10 +38,14 @@ public sealed class ClusterIdGuardTests
             Endpoints = [ScriptedServer.RefusingEndpoint(), other.Endpoint],
             ConnectTimeout = TimeSpan.FromSeconds(5),
             Timeout = TimeSpan.FromSeconds(60),
+            TimeProvider = timers,
         });
 
         Assert.Equal(RaftStoreErrorCode.WrongCluster, (await Clients.FailsAsync(() => client.PutAsync("k", "v"))).Code);
         Assert.Equal(0, Puts(other));
+
+        // The second check has twice the connect timeout, plus the wait for the other endpoints.
+        Assert.Contains(TimeSpan.FromSeconds(10.5), timers.DueTimes);
     }
 
     [Fact]
@@ -289,5 +294,16 @@ public sealed class ClusterIdGuardTests
             ("GET", _) => Reply.NotFound(header),
             _ => Reply.Json(200, Written, header),
         };
+    }
+
+    private sealed class TimerRecorder : TimeProvider
+    {
+        public System.Collections.Concurrent.ConcurrentQueue<TimeSpan> DueTimes { get; } = [];
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            DueTimes.Enqueue(dueTime);
+            return base.CreateTimer(callback, state, dueTime, period);
+        }
     }
 }
