@@ -183,7 +183,18 @@ public static class CoveragePoints
         "watch waited for a node that was behind it",
     ];
 
+    private static readonly string[] OfFairQueuing =
+    [
+        "concurrency limit grew",
+        "queued request overtook an older one",
+        "queued request started",
+        "queued request took a reserve seat",
+        "request rejected by a full queue",
+        "request timed out in the queue",
+    ];
+
     /// <summary>The coverage points that a batch of runs must reach. If the batch misses a coverage point, fault injection is not working as
     /// intended.</summary>
-    public static IReadOnlyList<string> Expected { get; } = [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModelAndWatches];
+    public static IReadOnlyList<string> Expected { get; } =
+        [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModelAndWatches, .. OfFairQueuing];
 }

@@ -5,6 +5,7 @@ using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Membership;
+using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Tracing;
 
@@ -63,9 +64,11 @@ internal sealed class SimulationRun : SimulatedWorld
 
     public WorkloadCounts Counts => _workload.Counts;
 
-    /// <summary>Runs both phases, after the bootstrap if there is one.</summary>
-    /// <param name="faultyMs">Length of the first phase in virtual milliseconds.</param>
-    public void Run(long faultyMs)
+    /// <summary>The keys and their history, according to the committed log.</summary>
+    public ModelKeyspace CommittedKeys => _invariants.Model.Keys;
+
+    /// <summary>Runs the bootstrap if there is one, and starts the clients and the faults.</summary>
+    public void Start()
     {
         _bootstrap?.Run(RunUntil);
         foreach (Member member in _bootstrap is null ? InitialMembers.Voters : [])
@@ -85,8 +88,18 @@ internal sealed class SimulationRun : SimulatedWorld
         _slowLeader.Start();
         _messageFault.Start();
         new ZoneFault(this).Start();
-        long healMs = Events.NowMs + faultyMs;
-        RunUntil(() => Events.NowMs >= healMs);
+    }
+
+    /// <summary>Runs events until at least this many virtual milliseconds have passed.</summary>
+    public void RunFor(long durationMs)
+    {
+        long endMs = Events.NowMs + durationMs;
+        RunUntil(() => Events.NowMs >= endMs);
+    }
+
+    /// <summary>Ends the faults, runs the second phase, and checks the whole run.</summary>
+    public void Finish()
+    {
         Heal();
         RunUntilConverged();
         _workload.CheckHistory();

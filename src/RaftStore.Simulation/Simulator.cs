@@ -38,7 +38,9 @@ public static class Simulator
         string? failure = null;
         try
         {
-            world.Run(faultyMs);
+            world.Start();
+            world.RunFor(faultyMs);
+            world.Finish();
         }
         catch (Exception exception)
         {

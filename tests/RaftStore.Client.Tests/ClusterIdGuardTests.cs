@@ -285,15 +285,15 @@ public sealed class ClusterIdGuardTests
 
         return (request.Method, request.Target) switch
         {
-            ("GET", "/v1/cluster")
-                => Reply.Json(200,
-                $$"""{"clusterId":"{{cluster}}","members":[{{string.Join(',', members.Select((address, id) => $$"""{"id":"{{id}}","name":"n{{id}}","client":"{{address}}"}"""))}}]}""", header),
+            ("GET", "/v1/cluster") => Reply.Json(200, $$"""{"clusterId":"{{cluster}}","members":[{{string.Join(',', members.Select(Member))}}]}""", header),
             ("GET", "/v1/status" or "/v1/cluster/settings") => Reply.Json(200, "{}", header),
             ("GET", "/v1/kv/there" or "/v1/kv/there?consistency=stale") => Reply.Value("v", 1, header),
             ("GET", var target) when target.StartsWith("/v1/kv?", StringComparison.Ordinal) => Reply.Json(200, """{"revision":1,"count":0}""", header),
             ("GET", _) => Reply.NotFound(header),
             _ => Reply.Json(200, Written, header),
         };
+
+        static string Member(string address, int id) => $$"""{"id":"{{id}}","name":"n{{id}}","client":"{{address}}"}""";
     }
 
     private sealed class TimerRecorder : TimeProvider

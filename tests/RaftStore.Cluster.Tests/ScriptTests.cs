@@ -119,6 +119,7 @@ public sealed class ScriptTests : IAsyncLifetime
             Environment =
             {
                 ["DATA_DIR"] = _directory,
+                ["KVCTL_TIMEOUT"] = "40s",
 
                 // As kvctl check does. Defect: the restarted node refused to run with it.
                 ["RAFTSTORE_NODE_ADDRESS"] = arguments is ["start", ['n', char number]] ? $"127.0.0.1:{_basePort + number - '0'}" : null,

@@ -81,7 +81,7 @@ public sealed class WordTests
     [InlineData("see /wo" + "rk/main", true)]
     [InlineData("in ../sha" + "red/x.md", true)]
     [InlineData("the /ho" + "me/me/x file", true)]
-    [InlineData("GET /work and some/work/here", false)]
+    [InlineData("GET /wo" + "rk and some/wo" + "rk/here", false)]
     public void MachinePath_Sample_IsFound(string text, bool isMachinePath) => Assert.Equal(isMachinePath, MachinePath.IsMatch(text));
 
     [Theory]

@@ -73,7 +73,7 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
     private async Task<MutantResult> RunTestAsync(KnownMutant mutant, NamedTest test)
     {
         ProcessResult run = await TestAsync(mutant.Name, [test]);
-        bool hasFailed = run.Lines.Any(line => line.StartsWith("Failed!", StringComparison.Ordinal));
+        bool hasFailed = run.Lines.Any(line => line.EndsWith("[FAIL]", StringComparison.Ordinal));
         return new MutantResult(mutant, hasFailed, 0, hasFailed ? $"{test.Name} failed" : $"{test.Name} of {test.Project} did not fail");
     }
 
@@ -86,7 +86,7 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
         foreach (IGrouping<string, NamedTest> tests in results.Select(result => result.Mutant.Test).OfType<NamedTest>().GroupBy(test => test.Project))
         {
             ProcessResult unchanged = await TestAsync(null, [.. tests]);
-            if (unchanged.ExitCode != 0 || !unchanged.Lines.Any(line => line.StartsWith("Passed!", StringComparison.Ordinal)))
+            if (unchanged.ExitCode != 0)
             {
                 failed = $"one of {string.Join(", ", tests.Select(test => test.Name))} of {tests.Key} does not pass";
             }
@@ -101,12 +101,12 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
         return ProcessResult.RunAsync(repository, mutant, MaxHeapBytes, MaxSilence, [program, "--until-failure", .. seeds]);
     }
 
+    // Runs the test program directly, because "dotnet test" would start three more processes for each mutant.
     private Task<ProcessResult> TestAsync(string? mutant, IReadOnlyList<NamedTest> tests)
     {
         string library = $"tests/{tests[0].Project}/bin/Mutants/net10.0/{tests[0].Project}.dll";
-        string filter = string.Join('|', tests.Select(test => $"FullyQualifiedName~{test.Name}"));
         return ProcessResult.RunAsync(repository, mutant, MaxHeapBytes, MaxSilence,
-            ["test", library, "--logger", "console;verbosity=minimal", "--filter", filter]);
+            [library, "-noColor", "-noAutoReporters", "-stopOnFail", .. tests.SelectMany(test => new[] { "-method", $"*{test.Name}" })]);
     }
 
     private static string Describe(ProcessResult run)

@@ -1,3 +1,4 @@
+using RaftStore.Node.Fairness;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Tracing;
@@ -8,14 +9,18 @@ namespace RaftStore.Simulation.Clients;
 internal sealed class SimulatedClient
 {
     private const long RequestTimeoutMs = 3_000;
+    private const int BytesPerSeat = 512;
 
     private readonly SimulatedWorld _world;
     private readonly Workload _workload;
     private readonly int _number;
+    private readonly RequestFlowId _flow;
     private SimulatedMachine? _machine;
     private SimulatedRequest? _request;
     private ValueTask<WriteOutcome> _write;
     private ValueTask<RefusalReason> _read;
+    private ConcurrencyPermit _permit;
+    private bool _isQueued;
     private long _dueUs;
     private long _sentAt;
     private long _begun;
@@ -26,11 +31,12 @@ internal sealed class SimulatedClient
     private bool _isFinal;
     private int _finalResponses;
 
-    public SimulatedClient(SimulatedWorld world, Workload workload, int number)
+    public SimulatedClient(SimulatedWorld world, Workload workload, int number, string account)
     {
         _world = world;
         _workload = workload;
         _number = number;
+        _flow = new RequestFlowId(account, Connection: number);
     }
 
     /// <summary>True at the end of a run, when the client has only its final write and read left to do.</summary>
@@ -54,12 +60,13 @@ internal sealed class SimulatedClient
     public bool TakeResponse()
     {
         SimulatedRequest request = _request!;
-        if (!(request.Command is null ? _read.IsCompleted : _write.IsCompleted))
+        if (_isQueued || !(request.Command is null ? _read.IsCompleted : _write.IsCompleted))
         {
             return false;
         }
 
         bool onResponse = request.Command is null ? TakeRead(request, _read.Result) : TakeWrite(request, _write.Result);
+        _machine!.Admission?.Release(_permit, hasSucceeded: onResponse);
         _finalResponses += onResponse && _isFinal ? 1 : 0;
         Think();
         return true;
@@ -87,14 +94,35 @@ internal sealed class SimulatedClient
         }
 
         _isFinal = IsFinishing;
-        _isQuarantined = _machine.Replica!.Status.Divergence is not null;
         _request = !IsFinishing ? _workload.DrawRequest(_number, _seenRevision) : _finalResponses == 0 ? _workload.LastWrite() : _workload.LastRead();
         _begun = _workload.History.Begin();
         _sentAt = _workload.Operations.Now();
         _committedAtBegin = _workload.Invariants.Model.Index;
         _compactedAtBegin = _workload.CompactedRevision;
         long deadlineMs = _machine.NowMs + RequestTimeoutMs;
-        if (_request.Command is not null)
+        _workload.Asked(_machine, this);
+        if (_machine.Admission is { } admission)
+        {
+            _isQueued = true;
+            admission.Admit(_flow, 1 + ((_request.Command?.Length ?? 0) / BytesPerSeat), RequestTimeoutMs * 3 / 4, permit => Submit(permit, deadlineMs));
+        }
+        else
+        {
+            Submit(default(ConcurrencyPermit), deadlineMs);
+        }
+    }
+
+    /// <param name="permit">Null if fair queuing has rejected the request.</param>
+    private void Submit(ConcurrencyPermit? permit, long deadlineMs)
+    {
+        (_isQueued, _permit) = (false, permit.GetValueOrDefault());
+        _isQuarantined = _machine!.Replica!.Status.Divergence is not null;
+        if (permit is null)
+        {
+            _write = new(new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.Overloaded, default));
+            _read = new(RefusalReason.Overloaded);
+        }
+        else if (_request!.Command is not null)
         {
             _write = _machine.Replica!.WriteAsync(_request.Command, deadlineMs);
         }
@@ -107,8 +135,7 @@ internal sealed class SimulatedClient
             _read = _machine.Replica!.ConfirmReadAsync(deadlineMs);
         }
 
-        _workload.Asked(_machine, this);
-        _machine.ScheduleLoop(0);
+        _workload.Poll(_machine);
     }
 
     private bool TakeRead(SimulatedRequest request, RefusalReason refusal)

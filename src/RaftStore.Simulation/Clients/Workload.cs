@@ -16,6 +16,7 @@ internal sealed class Workload
     private const int MaxKeys = 8;
     private const int Watchers = 3;
     private const int ClientsPerMachine = 2;
+    private const int GreedyConnections = 10;
     private static readonly string[] Keys = [.. Enumerable.Range(0, MaxKeys).Select(number => string.Create(CultureInfo.InvariantCulture, $"key{number}"))];
     private const long MaxThinkUs = 60_000;
 
@@ -68,8 +69,12 @@ internal sealed class Workload
         int perMachine = _world.Profile.OperationsPerSecond == 0 ? ClientsPerMachine : 30 * ClientsPerMachine;
         for (int i = 0; i < _world.InitialMembers.Voters.Length * perMachine; i++)
         {
-            SimulatedClient client = new(_world, this, i);
-            _clients.Add(client);
+            _clients.Add(new SimulatedClient(_world, this, i, FormattableString.Invariant($"client {i}")));
+        }
+
+        for (int i = 0; _world.Profile.MinSeats > 0 && i < GreedyConnections; i++)
+        {
+            _clients.Add(new SimulatedClient(_world, this, _clients.Count, "the greedy client"));
         }
 
         foreach (SimulatedClient client in _clients)
@@ -95,9 +100,14 @@ internal sealed class Workload
             _waiting.Add(new WaitingClients());
         }
 
-        WaitingClients waiting = _waiting[machine.Number];
-        waiting.Clients.Add(client);
-        waiting.ResponsesSeen = -1;
+        _waiting[machine.Number].Clients.Add(client);
+    }
+
+    /// <summary>Runs the machine's event loop now, and then polls its clients for responses.</summary>
+    public void Poll(SimulatedMachine machine)
+    {
+        _waiting[machine.Number].ResponsesSeen = -1;
+        machine.ScheduleLoop(0);
     }
 
     /// <summary>Lets the watchers read, then delivers the machine's responses to the waiting clients, in request order.</summary>

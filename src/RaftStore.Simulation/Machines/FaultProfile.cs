@@ -79,6 +79,9 @@ public sealed record FaultProfile
     /// <summary>The number of zones that the machines are spread over; 0 for none.</summary>
     public int Zones { get; init; }
 
+    /// <summary>The lowest concurrency limit of fair queuing, in seats; 0 for a run without fair queuing and without a greedy client.</summary>
+    public int MinSeats { get; init; }
+
     /// <summary>The fault profile of a seed.</summary>
     public static FaultProfile Draw(ulong seed)
     {
@@ -114,6 +117,8 @@ public sealed record FaultProfile
         RandomStream zones = new(seed, "fault profile of zones");
         return profile with
         {
+            // One seed in seven. These remainders leave the runs of the seeds in regression tests unchanged.
+            MinSeats = seed % 28 is 3 or 21 or 23 or 25 ? 1 << new RandomStream(seed, "fault profile of queues").Below(4) : 0,
             Zones = zones.OneIn(3) ? (int)zones.Between(2, 4) : 0,
             KeptLogBytes = logs.OneIn(2) ? 0 : logs.Between(4 << 10, 128 << 10),
             FalsifiesHashes = profile.FalsifiesHashes && isQuiet,

@@ -93,6 +93,9 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>The process, or null while the machine is down.</summary>
     public Replica? Replica { get; private set; }
 
+    /// <summary>The process's fair queuing; null while the machine is down, and in runs without fair queuing.</summary>
+    public SimulatedAdmission? Admission { get; private set; }
+
     /// <summary>The leader priority for the next start; null to let the seed decide.</summary>
     public int? LeaderPriority { get; set; }
 
@@ -287,6 +290,7 @@ internal sealed class SimulatedMachine : IPeerTransport
             LeaderPriority = LeaderPriority ?? DrawPriority(),
         };
         Replica = new Replica(options, recovered.Start, this);
+        Admission = _world.Profile.MinSeats > 0 ? new SimulatedAdmission(_world, this) : null;
     }
 
     // In a third of the runs, each machine gets a random leader priority of -1, 0 or 1. A machine keeps its priority across restarts.
@@ -297,6 +301,8 @@ internal sealed class SimulatedMachine : IPeerTransport
     {
         Incarnation++;
         Replica = null;
+        Admission?.Dispose();
+        Admission = null;
         _workers.End();
         _wal?.Dispose();
         _wal = null;

@@ -10,7 +10,11 @@ internal readonly record struct ModelResult(KvStatus Status, long Revision, long
 
 /// <summary>A lease of the model.</summary>
 /// <param name="SettledUpTo">For a session, writes with a sequence number up to this value are rejected.</param>
-internal sealed record ModelLease(long Id, long TtlMs, long EndMs, bool IsSingleKey, long SettledUpTo = 0);
+/// <param name="GraceEndMs">The end of the grace period that the latest new leader gave the lease.</param>
+internal sealed record ModelLease(long Id, long TtlMs, long RenewedMs, bool IsSingleKey, long SettledUpTo = 0, long GraceEndMs = 0)
+{
+    public long EndMs => Math.Max(RenewedMs + TtlMs, GraceEndMs);
+}
 
 /// <summary>A naive store with transactions, leases, sessions, quotas and one lock. The model shares only the decoders with the real store, and supports only
 /// the commands that the workload sends. The model enforces only quotas, because no run reaches the real store's other limits.</summary>
@@ -58,7 +62,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
         _ when CommandLayout.TryRead(command, out PutCommand put) => Put(put),
         _ when CommandLayout.TryRead(command, out DeleteCommand delete) => Delete(KeyRange.Only(delete.Key.ToArray())),
         _ when CommandLayout.TryRead(command, out DeleteRangeCommand delete) => Delete(delete.Range),
-        _ when CommandLayout.TryRead(command, out GrantLeaseCommand grant) => Result(lease: Grant(grant.TtlMs)),
+        _ when CommandLayout.TryRead(command, out GrantLeaseCommand grant) => Grant(grant),
         _ when CommandLayout.TryRead(command, out RenewLeasesCommand renew) => Renew(renew.Ids.Single()),
         _ when CommandLayout.TryRead(command, out RevokeLeaseCommand revoke) => End(revoke.Id, hasExpired: false),
         _ when CommandLayout.TryRead(command, out ExpireLeasesCommand expire) => Expire(expire),
@@ -161,13 +165,18 @@ internal sealed class ModelStore(CoverageCounters coverage)
     private bool Holds(KvCompare compare) => (compare.Target, compare.Operator) switch
     {
         (KvCompareTarget.Exists, KvCompareOperator.Equal) => (Keys.Find(compare.Key.Span) is null ? 0 : 1) == compare.Number,
+        (KvCompareTarget.ModRevision, KvCompareOperator.Equal) => (Keys.Find(compare.Key.Span)?.ModRevision ?? 0) == compare.Number,
         (KvCompareTarget.Version, KvCompareOperator.Greater) => Keys.Find(compare.Key.Span)?.Version > compare.Number,
         _ => throw new SimulationFailureException($"the model does not know the comparison {compare.Target} {compare.Operator}"),
     };
 
+    private ModelResult Grant(GrantLeaseCommand grant) => grant.Id == 0 ? Result(lease: Grant(grant.TtlMs))
+        : Leases.TryAdd(grant.Id, new ModelLease(grant.Id, grant.TtlMs, Keys.NowMs, IsSingleKey: false)) ? Result(lease: grant.Id)
+        : Result(KvStatus.LeaseExists);
+
     private long Grant(long ttlMs, bool isSingleKey = false)
     {
-        Leases.Add(_nextLease, new ModelLease(_nextLease, ttlMs, Keys.NowMs + ttlMs, isSingleKey));
+        Leases.Add(_nextLease, new ModelLease(_nextLease, ttlMs, Keys.NowMs, isSingleKey));
         return _nextLease++;
     }
 
@@ -178,7 +187,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
             return Result(KvStatus.LeaseNotFound);
         }
 
-        Leases[id] = lease with { EndMs = Keys.NowMs + lease.TtlMs };
+        Leases[id] = lease with { RenewedMs = Keys.NowMs };
         return Result(lease: id);
     }
 
@@ -200,7 +209,8 @@ internal sealed class ModelStore(CoverageCounters coverage)
         if (expire.Term != _expiryTerm && Leases.Count > 0)
         {
             _expiryTerm = expire.Term;
-            Leases.Keys.ToList().ForEach(id => Renew(id));
+            long maxGraceMs = Keys.Rules >= RulesVersion.V4 ? 10_000 : long.MaxValue;
+            Leases.Values.ToList().ForEach(lease => Leases[lease.Id] = lease with { GraceEndMs = Keys.NowMs + Math.Min(lease.TtlMs, maxGraceMs) });
         }
 
         long left = Leases.Count + Keys.Live.Count - expire.Work;

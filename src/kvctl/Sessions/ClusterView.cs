@@ -6,9 +6,6 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>The status of one cluster, gathered from every endpoint and every member.</summary>
 internal sealed class ClusterView
 {
-    /// <summary>The timeout per node. The timeout is short, so that one hanging node does not delay the whole table.</summary>
-    private static readonly TimeSpan NodeTimeout = TimeSpan.FromSeconds(2);
-
     private ClusterView(string? clusterId, ClusterStatus? cluster, IReadOnlyList<MemberRow> rows, IReadOnlyList<ForeignNode> foreignNodes)
     {
         ClusterId = clusterId;
@@ -96,12 +93,20 @@ internal sealed class ClusterView
         string.Join("; ", foreignNodes.GroupBy(node => node.ClusterId, node => node.Address)
             .Select(cluster => $"{string.Join(", ", cluster)} {(cluster.Count() == 1 ? "belongs" : "belong")} to another cluster, {cluster.Key}"));
 
-    /// <summary>Queries all nodes in parallel.</summary>
+    /// <summary>Queries all nodes in parallel. The first attempt has a short timeout, so that one hanging node does not delay the whole table. If no node
+    /// responds, a second attempt gets the rest of <c>--timeout</c>.</summary>
     /// <exception cref="RaftStoreException">Every node denies access or has an untrusted certificate.</exception>
     public static async Task<ClusterView> TakeAsync(Session session, CancellationToken cancellationToken)
     {
+        TimeSpan first = TimeSpan.FromTicks(Math.Min(session.Timeout.Ticks, 2 * session.ConnectTimeout.Ticks));
+        ClusterView view = await TakeAsync(session, first, cancellationToken);
+        return view.HasReachableNode || first == session.Timeout ? view : await TakeAsync(session, session.Timeout - first, cancellationToken);
+    }
+
+    private static async Task<ClusterView> TakeAsync(Session session, TimeSpan timeout, CancellationToken cancellationToken)
+    {
         using RaftStoreClient client = session.Connect(options =>
-            (options.Timeout, options.UnreachableRounds) = (session.Timeout < NodeTimeout ? session.Timeout : NodeTimeout, 1));
+            (options.Timeout, options.AttemptTimeout, options.ConnectTimeout, options.UnreachableRounds) = (timeout, timeout, timeout, 1));
         StatusResponse[] initial = await GetStatusesAsync(client, session.Endpoints, cancellationToken);
         if (initial.All(response => response.Status is null) && initial.Select(response => response.Failure).FirstOrDefault(IsRejection) is { } rejection)
         {

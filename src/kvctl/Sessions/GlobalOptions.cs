@@ -37,8 +37,8 @@ internal sealed class GlobalOptions
 
     private readonly Option<string?> _timeout = new("--timeout")
     {
-        Description = "How long one request may take, retries included, such as 500ms or 1m. Each connection attempt may take a tenth of it, and at "
-            + "least 1s. Default: KVCTL_TIMEOUT, else 10s.",
+        Description = "How long one request may take, retries included, such as 500ms or 1m. Raise it if the nodes are slow or far away. "
+            + "Default: KVCTL_TIMEOUT, else 10s.",
         HelpName = "DURATION",
         Recursive = true,
     };

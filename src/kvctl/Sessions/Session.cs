@@ -46,6 +46,9 @@ internal sealed class Session : IDisposable
 
     public TimeSpan Timeout { get; }
 
+    /// <summary>How long one connection attempt may take.</summary>
+    public TimeSpan ConnectTimeout => TimeSpan.FromSeconds(Math.Max(1, Timeout.TotalSeconds / 10));
+
     /// <summary>The TLS options; null for the system's defaults.</summary>
     public SslClientAuthenticationOptions? Tls => _tls.Value;
 
@@ -94,7 +97,7 @@ internal sealed class Session : IDisposable
             ExactlyOnce = false,
             UnreachableRounds = 4,
             Timeout = Timeout,
-            ConnectTimeout = TimeSpan.FromSeconds(Math.Max(1, Timeout.TotalSeconds / 10)),
+            ConnectTimeout = ConnectTimeout,
             Tls = Tls,
             User = login?[0],
             Password = login?[1],

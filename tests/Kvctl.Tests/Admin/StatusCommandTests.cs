@@ -38,6 +38,18 @@ public sealed class StatusCommandTests
     }
 
     [Fact]
+    public async Task Status_EveryNodeMissesTheShortTimeout_AsksAgain()
+    {
+        int requests = 0;
+        using ScriptedServer slow = new(_ => Interlocked.Increment(ref requests) == 1 ? Reply.Silence
+            : Reply.Json(200, """{"id":"1","name":"n1","role":"leader","term":4,"leader":"n1","members":[]}"""));
+
+        Shell.Ran ran = await Shell.RunAsync(slow, "status", "--timeout", "30s");
+
+        Assert.Contains("leader n1, term 4", ran.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Status_MemberDown_IsUnreachable()
     {
         Uri gone = ScriptedServer.RefusingEndpoint();

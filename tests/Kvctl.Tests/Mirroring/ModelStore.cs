@@ -87,7 +87,7 @@ internal sealed class ModelStore(ulong clusterId, Random random) : IEtcdClient
         }
     }
 
-    public IRevisionFeed Watch(EtcdKeyRange range, RevisionAssembler assembler) => new Feed(this, range, assembler, random);
+    public IRevisionFeed Watch(EtcdKeyRange range, RevisionAssembler assembler) => new PolledRevisionFeed(assembler, first => ReadChanges(range, first));
 
     private static bool Covers(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end, ReadOnlyMemory<byte> key) => end.IsEmpty
         ? key.Span.SequenceEqual(start.Span)
@@ -187,56 +187,33 @@ internal sealed class ModelStore(ulong clusterId, Random random) : IEtcdClient
     }
 
     /// <summary>Delivers changes late, in fragments that end anywhere, and loses its connection between fragments.</summary>
-    private sealed class Feed(ModelStore store, EtcdKeyRange range, RevisionAssembler assembler, Random random) : IRevisionFeed
+    private IEnumerable<WatchResponse> ReadChanges(EtcdKeyRange range, long first)
     {
-        private readonly Queue<RevisionEventBatch> _arrived = [];
-
-        public RevisionEventBatch? Peek()
+        if (random.Next(3) == 0)
         {
-            if (_arrived.Count == 0 && random.Next(3) != 0)
-            {
-                Receive();
-            }
-
-            return _arrived.TryPeek(out RevisionEventBatch? next) ? next : null;
+            yield break;
         }
 
-        public void Pop() => _arrived.Dequeue();
-
-        public Task WaitAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-        public void Expect(long revision)
+        yield return new WatchResponse { Created = true, Header = Header() };
+        if (first < CompactedRevision)
         {
+            yield return new WatchResponse { Canceled = true, CompactRevision = CompactedRevision };
+            yield break;
         }
 
-        public ValueTask DisposeAsync() => default;
-
-        private void Receive()
+        long last = Math.Min(Revision, first + random.Next(8));
+        Event[][] fragments = [.. _history.Take((int)last).Skip((int)first - 1).SelectMany(revision => revision.Events)
+            .Where(change => Covers(range.Key, range.End, change.Kv!.Key)).Chunk(random.Next(1, 30))];
+        for (int i = 0; i < fragments.Length; i++)
         {
-            long first = assembler.Restart();
-            Send(new WatchResponse { Created = true, Header = store.Header() });
-            if (first < store.CompactedRevision)
+            if (random.NextDouble() < FailureRate)
             {
-                Send(new WatchResponse { Canceled = true, CompactRevision = store.CompactedRevision });
-                return;
+                yield break;
             }
 
-            long last = Math.Min(store.Revision, first + random.Next(8));
-            Event[][] fragments = [.. store._history.Take((int)last).Skip((int)first - 1).SelectMany(revision => revision.Events)
-                .Where(change => Covers(range.Key, range.End, change.Kv!.Key)).Chunk(random.Next(1, 30))];
-            for (int i = 0; i < fragments.Length; i++)
-            {
-                if (random.NextDouble() < store.FailureRate)
-                {
-                    return;
-                }
-
-                Send(new WatchResponse { Events = [.. fragments[i]], Fragment = i < fragments.Length - 1 });
-            }
-
-            Send(new WatchResponse { Header = new ResponseHeader { Revision = last } });
+            yield return new WatchResponse { Events = [.. fragments[i]], Fragment = i < fragments.Length - 1 };
         }
 
-        private void Send(WatchResponse response) => assembler.Add(response).ForEach(_arrived.Enqueue);
+        yield return new WatchResponse { Header = new ResponseHeader { Revision = last } };
     }
 }

@@ -1,9 +1,10 @@
 using RaftStore.Node.Fairness;
+using RaftStore.Simulation.Time;
 
 namespace RaftStore.Node.Tests.Fairness;
 
 /// <summary>A <see cref="PriorityLevel"/> in virtual time, on one thread.</summary>
-internal sealed class LevelHarness : TimeProvider, IDisposable
+internal sealed class LevelHarness : VirtualTimeProvider, IDisposable
 {
     private readonly PriorityQueue<Action, (long AtUs, long Sequence)> _events = new();
     private long _sequence;
@@ -15,18 +16,7 @@ internal sealed class LevelHarness : TimeProvider, IDisposable
 
     public long NowUs { get; private set; }
 
-    public override long TimestampFrequency => 1_000_000;
-
     public override long GetTimestamp() => NowUs;
-
-    public override DateTimeOffset GetUtcNow() => DateTimeOffset.UnixEpoch.AddSeconds(1).AddMicroseconds(NowUs);
-
-    public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-    {
-        Timer timer = new(this, () => callback(state));
-        timer.Change(dueTime, period);
-        return timer;
-    }
 
     public void Dispose() => Level.Dispose();
 
@@ -38,7 +28,7 @@ internal sealed class LevelHarness : TimeProvider, IDisposable
         Resume = request => After(0, request.Execute),
     };
 
-    public void After(long delayUs, Action action) => _events.Enqueue(action, (NowUs + delayUs, _sequence++));
+    public override void After(long delayUs, Action action) => _events.Enqueue(action, (NowUs + delayUs, _sequence++));
 
     /// <summary>Lets time pass within the current event.</summary>
     public void Spend(long durationUs) => NowUs += durationUs;
@@ -66,38 +56,5 @@ internal sealed class LevelHarness : TimeProvider, IDisposable
         }
 
         request.OnCompleted(() => (request.GetResult() ? () => admitted(request.Seats) : rejected ?? (() => Assert.Fail("A request was rejected.")))());
-    }
-
-    private sealed class Timer(LevelHarness time, Action callback) : ITimer
-    {
-        private int _generation;
-
-        public bool Change(TimeSpan dueTime, TimeSpan period)
-        {
-            int generation = ++_generation;
-            if (dueTime != Timeout.InfiniteTimeSpan)
-            {
-                time.After((long)dueTime.TotalMicroseconds, Fire);
-            }
-
-            return true;
-
-            void Fire()
-            {
-                if (generation == _generation)
-                {
-                    Change(period, period);
-                    callback();
-                }
-            }
-        }
-
-        public void Dispose() => _generation++;
-
-        public ValueTask DisposeAsync()
-        {
-            Dispose();
-            return ValueTask.CompletedTask;
-        }
     }
 }

@@ -1,0 +1,93 @@
+using RaftStore.Node.Fairness;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Machines;
+
+/// <summary>Runs the product's fair queuing in one process, and checks its invariants. The limits are so low that a few clients overload it.</summary>
+internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
+{
+    private const int MaxWaiting = 4;
+
+    private readonly SimulatedWorld _world;
+    private readonly SimulatedMachine _machine;
+    private readonly PriorityLevel _level;
+    private readonly List<QueuedRequest> _waiting = [];
+    private long _usedSeats;
+
+    public SimulatedAdmission(SimulatedWorld world, SimulatedMachine machine)
+    {
+        (_world, _machine) = (world, machine);
+        AdaptiveLimit limit = new(world.Profile.MinSeats, 4 * world.Profile.MinSeats, TimeSpan.FromMilliseconds(5), () => machine.Replica!.ApplyTimeUs);
+        _level = new PriorityLevel("requests", limit, this) { MaxWaiting = MaxWaiting, Resume = Resume };
+    }
+
+    public override long GetTimestamp() => _machine.NowMs * 1000;
+
+    public override void After(long delayUs, Action action) => _machine.Schedule(delayUs, action);
+
+    public void Dispose() => _level.Dispose();
+
+    /// <summary>Starts a request at once if a seat is free, and queues it otherwise.</summary>
+    /// <param name="resume">Receives the request's permit, or null if the request is rejected. Not called if the process ends first.</param>
+    public void Admit(RequestFlowId flow, long cost, long maxWaitMs, Action<ConcurrencyPermit?> resume)
+    {
+        if (_level.TryTake(cost, out ConcurrencyPermit permit))
+        {
+            SimAssert.That(_waiting.Count == 0, $"a request of {flow.Client} bypasses the queue of {_machine.Id}");
+            _usedSeats += cost;
+            resume(permit);
+        }
+        else
+        {
+            QueuedRequest request = new(_level, flow, cost) { MaxWaitMs = maxWaitMs };
+            _waiting.Add(request);
+            request.OnCompleted(() => resume(request.GetResult() ? request.Seats : null));
+        }
+
+        CheckLoad();
+    }
+
+    /// <summary>Releases the seats of a request that has its response.</summary>
+    public void Release(ConcurrencyPermit permit, bool hasSucceeded)
+    {
+        _usedSeats -= permit.Count;
+        permit.Release(hasSucceeded);
+        CheckLoad();
+    }
+
+    private void Resume(QueuedRequest request)
+    {
+        string client = request.Flow.Client;
+        _world.Coverage.Hit("queued request overtook an older one", request.GetResult() && _waiting.IndexOf(request) > 0 ? 1 : 0);
+        SimAssert.That(_waiting.Remove(request), $"{_machine.Id} resumes a request of {client} twice");
+        switch (request.Rejection)
+        {
+            case QueueRejection.None:
+                SimAssert.That(!request.HasExpired(_level.NowUs), $"{_machine.Id} starts a request of {client} after its maximum wait");
+                _world.Coverage.Hit(request.Seats.IsReserve ? "queued request took a reserve seat" : "queued request started");
+                _usedSeats += request.Cost;
+                break;
+            case QueueRejection.QueueFull:
+                bool isModest = request.Cost == 1 && _waiting.TrueForAll(other => other.Flow.Client != client);
+                SimAssert.That(!isModest || _waiting.CountBy(other => other.Flow.Client).All(other => other.Value == 1),
+                    $"{_machine.Id} rejects the only request of {client}, although another client has several in the queue");
+                _world.Coverage.Hit("request rejected by a full queue");
+                break;
+            default:
+                _world.Coverage.Hit("request timed out in the queue");
+                break;
+        }
+
+        After(0, request.Execute);
+    }
+
+    private void CheckLoad()
+    {
+        PriorityLevelStats load = _level.Load;
+        SimAssert.That(load.UsedSeats == _usedSeats && load.Waiting == _waiting.Count && load.Waiting <= MaxWaiting,
+            $"{_machine.Id} reports {load}, but {_usedSeats} seats are in use and {_waiting.Count} requests wait");
+        SimAssert.That(load.Waiting == 0 || load.UsedSeats >= load.Seats, $"requests wait on {_machine.Id} although a seat is free: {load}");
+        _world.Coverage.Hit("concurrency limit grew", load.Seats > _world.Profile.MinSeats ? 1 : 0);
+    }
+}
