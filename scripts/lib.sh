@@ -65,6 +65,19 @@ native_dir() { if [[ $1 == "$(host_arch)" ]]; then echo "$BUILD_DIR/native"; els
 # Builds quietly. The compiler takes a third less time if the runtime does not profile it.
 dotnet_build() { DOTNET_TieredPGO=0 dotnet build -v quiet -nologo "$@"; }
 
+# Prints the failed tests of a TRX file, each with the start of its message and its first source line. CI systems often show only the end of a log.
+print_failed_tests() {
+  awk '
+    /<UnitTestResult / { failed = /outcome="Failed"/; left = located = 0 }
+    !failed { next }
+    /<UnitTestResult / { sub(/.* testName="/, ""); sub(/".*/, ""); print "FAILED " $0; next }
+    sub(/.*<Message>/, "") { left = 10 }
+    left > 0 { left = sub(/<\/Message>.*/, "") ? 0 : left - 1; print "    " substr($0, 1, 300); next }
+    !located && match($0, /[^\/]*Tests\.cs:line [0-9]+/) { located = 1; print "    at " substr($0, RSTART, RLENGTH) }
+    /<\/UnitTestResult>/ { failed = 0 }
+  ' "$1" | sed 's/&lt;/</g; s/&gt;/>/g; s/&quot;/"/g; s/&amp;/\&/g'
+}
+
 # Runs a "dotnet test" command on the solution, and prints the total last. Fails if a test failed, a test process crashed, or no test
 # passed. Without a filter, it also fails if a project ran no test.
 with_test_total() {
@@ -77,6 +90,7 @@ with_test_total() {
     sed -nE '/outcome="NotExecuted"/,/<\/UnitTestResult>/s/.*<Message>([^<]*).*/skipped: \1/p' "$trx" | sort | uniq -c
     echo "Slowest tests:"
     sed -nE 's/.*<UnitTestResult .* testName="([^"]*)".* duration="([0-9:]+)\.([0-9]).*/\2.\3  \1/p' "$trx" | sort -r | sed -n 1,10p
+    print_failed_tests "$trx"
     for project in "$REPO"/tests/*.Tests/*.csproj; do
       project=$(basename "$project" .csproj)
       if [[ $* != *--filter* ]] && ! grep -qF "/$project.dll\"" "$trx"; then

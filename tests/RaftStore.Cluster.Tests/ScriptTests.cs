@@ -67,10 +67,15 @@ public sealed class ScriptTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task ClusterOfFive_Started_HasFiveHealthyNodes()
+    public async Task ClusterOfFive_TwoLeadersStoppedInARow_HasThreeHealthyNodes()
     {
         await ExpectAsync(0, "cluster.sh", "up", "5");
         await AreHealthyAsync(5);
+
+        // For an election timeout, the followers still report the paused leader.
+        await ExpectAsync(0, "cluster.sh", "pause", "leader");
+        await ExpectAsync(0, "cluster.sh", "kill", "leader");
+        await AreHealthyAsync(3);
     }
 
     public ValueTask InitializeAsync() => ValueTask.CompletedTask;

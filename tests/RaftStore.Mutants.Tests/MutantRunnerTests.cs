@@ -41,7 +41,7 @@ public sealed class MutantRunnerTests
         }
 
         string printed = await output + await errors;
-        Assert.True(process.ExitCode == 0, printed);
+        Assert.True(process.ExitCode == 0, string.Join('\n', printed.Split('\n').Where(line => !line.StartsWith("killed ", StringComparison.Ordinal))));
         Assert.Contains($"every mutant was noticed: {MutantList.ReadAll(Repository.Root).Count}", printed, StringComparison.Ordinal);
 
         // This also shows that the search in the shipped build works.

@@ -34,13 +34,14 @@ internal static class MemberRepairCommand
     private static async Task<int> RunAsync(Session session, string member, bool trusts, CancellationToken cancellationToken)
     {
         RepairProgress? last = null;
-        long lastResponseMs = Environment.TickCount64;
+        bool mayHaveStarted = false;
+        long deadlineMs = Environment.TickCount64 + (long)session.Timeout.TotalMilliseconds;
         while (last is not { IsDone: true })
         {
             try
             {
                 RepairProgress now = await session.Client.Members.RepairAsync(member, trusts, cancellationToken);
-                lastResponseMs = Environment.TickCount64;
+                (mayHaveStarted, deadlineMs) = (true, Environment.TickCount64 + (long)ProgressTimeout.TotalMilliseconds);
                 if (!now.IsDone && (now.Stage != last?.Stage || now.ReceivedBytes != last.ReceivedBytes))
                 {
                     session.Note($"{member}: {Describe(now)}");
@@ -48,21 +49,24 @@ internal static class MemberRepairCommand
 
                 last = now;
             }
-            catch (RaftStoreException failure) when (last is not null && failure.Type?.EndsWith(":not-quarantined", StringComparison.Ordinal) == true)
+            catch (RaftStoreException failure) when (mayHaveStarted && failure.Type?.EndsWith(":not-quarantined", StringComparison.Ordinal) == true)
             {
                 // The member is no longer quarantined, so the repair has finished since the last poll.
-                last = last with { Stage = "done" };
+                break;
             }
-            catch (RaftStoreException failure) when (last is not null && failure.Status is (null or >= 500)
-                && Environment.TickCount64 - lastResponseMs < ProgressTimeout.TotalMilliseconds)
+            catch (RaftStoreException failure) when ((mayHaveStarted || failure.Outcome == WriteOutcome.Unknown) && failure.Status is (null or >= 500)
+                && Environment.TickCount64 < deadlineMs)
             {
+                // A repeated request joins a running repair.
+                mayHaveStarted = true;
                 await Task.Delay(RetryDelay, cancellationToken);
             }
         }
 
-        string how = last.SnapshotIndex == 0
-            ? "its own state is trusted" : string.Create(CultureInfo.InvariantCulture, $"it has the leader's state of entry {last.SnapshotIndex}");
-        session.Print(session.IsJson ? Json.Line(new(member, last.SnapshotIndex), AdminJson.Default.MemberRepairOutput) : $"{member} serves again: {how}\n");
+        long index = last?.SnapshotIndex ?? 0;
+        string how = index > 0 ? string.Create(CultureInfo.InvariantCulture, $"it has the leader's state of entry {index}")
+            : last is { IsDone: true } ? "its own state is trusted" : "it is not quarantined";
+        session.Print(session.IsJson ? Json.Line(new(member, index), AdminJson.Default.MemberRepairOutput) : $"{member} serves again: {how}\n");
         return ExitCode.Ok;
     }
 

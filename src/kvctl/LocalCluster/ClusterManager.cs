@@ -19,6 +19,7 @@ internal sealed class ClusterManager
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan KillTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(120);
@@ -236,7 +237,7 @@ internal sealed class ClusterManager
     public Task ChaosAsync(params string[] args)
     {
         Load();
-        return ForwardAsync(["--timeout", "3s", "chaos", .. args]);
+        return ForwardAsync(["--timeout", Variable("KVCTL_TIMEOUT") ?? "3s", "chaos", .. args]);
     }
 
     public async Task AddAsync(bool isReadReplica)
@@ -570,20 +571,28 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Asks the running nodes in turn, and returns the first leader reported. Even error responses have the leader header.</summary>
+    /// <summary>Returns the running node that reports itself as the leader. Waits for an election if a majority of the voters runs.</summary>
+    /// <remarks>A follower may still report a leader that has just been killed. Even error responses have the leader header.</remarks>
     private async Task<int?> FindLeaderAsync()
     {
         using HttpClient http = CreateHttpClient();
-        foreach (int node in _cluster.Nodes.Where(node => _cluster.Find(node) is { IsPaused: false }))
+        for (var waited = Stopwatch.StartNew(); ; await Task.Delay(PollInterval, _cancellation))
         {
-            using HttpResponseMessage? response = await ProbeAsync(http, node, "/v1/cluster");
-            if (response is not null && response.Headers.TryGetValues("RaftStore-Leader", out var names) && NumberOf(names.First()) is { } leader)
+            int[] running = [.. _cluster.Voters.Where(node => _cluster.Find(node) is { IsPaused: false })];
+            foreach (int node in running)
             {
-                return leader;
+                using HttpResponseMessage? response = await ProbeAsync(http, node, "/v1/cluster");
+                if (response is not null && response.Headers.TryGetValues("RaftStore-Leader", out var names) && NumberOf(names.First()) == node)
+                {
+                    return node;
+                }
+            }
+
+            if (2 * running.Length <= _cluster.Voters.Length || waited.Elapsed >= LeaderTimeout)
+            {
+                return null;
             }
         }
-
-        return null;
     }
 
     private HttpClient CreateHttpClient()

@@ -38,6 +38,27 @@ public sealed class MemberRepairCommandTests
     }
 
     [Fact]
+    public async Task Repair_FirstResponseIsLate_AsksAgain()
+    {
+        using ScriptedServer server = new((_, before) => before == 0 ? Reply.Problem(504, "timeout", "unknown") : Response(200, "done", 70, 4096, 4096));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2", "--timeout", "1m");
+
+        Assert.Equal((0, "n2 serves again: it has the leader's state of entry 70\n"), (ran.Code, ran.Text));
+    }
+
+    [Fact]
+    public async Task Repair_EndsBeforeItsSnapshotIsReported_DoesNotSayThatTheStateIsTrusted()
+    {
+        using ScriptedServer server = new((_, before) => before == 0
+            ? Response(202, "waiting", 0, 0, 0) : Reply.Problem(409, "not-quarantined", "not-applied"));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2");
+
+        Assert.Equal((0, "n2 serves again: it is not quarantined\n"), (ran.Code, ran.Text));
+    }
+
+    [Fact]
     public async Task Repair_TrustState_IsInTheRequest()
     {
         using ScriptedServer server = new(_ => Response(200, "done", 0, 0, 0));
