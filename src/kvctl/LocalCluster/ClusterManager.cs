@@ -608,8 +608,10 @@ internal sealed class ClusterManager
         {
             return await http.GetAsync(_cluster.ClientUrl(node) + path, _cancellation);
         }
-        catch (Exception e) when (e is HttpRequestException or OperationCanceledException { InnerException: TimeoutException })
+        catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
         {
+            // Only the token tells Ctrl-C from a timeout. HttpClient (.NET 10) omits the inner TimeoutException if the connection fails at the same time.
+            _cancellation.ThrowIfCancellationRequested();
             return null;
         }
     }
