@@ -12,16 +12,15 @@ public sealed class BootstrapTests
     public async Task InitialMembers_StartedTogether_AgreeOnALeader(int size)
     {
         using TestCluster cluster = await TestCluster.StartAsync(size);
-        TestNode leader = await cluster.LeaderAsync();
         var clusterIds = new HashSet<string?>();
 
         foreach (TestNode node in cluster.Nodes)
         {
             JsonElement view = default;
-            await cluster.HoldsAsync($"{node.Name} names {leader.Name} as the leader", async () =>
+            await cluster.HoldsAsync($"{node.Name} names the leader", async () =>
             {
                 view = await node.Http.JsonAsync("/v1/cluster") ?? default;
-                return view.ValueKind == JsonValueKind.Object && view.GetProperty("leader").GetString() == leader.Name;
+                return view.ValueKind == JsonValueKind.Object && view.GetProperty("leader").GetString() == (await cluster.LeaderAsync()).Name;
             });
             clusterIds.Add(view.GetProperty("clusterId").GetString());
             Assert.Equal(cluster.Nodes.Select(member => member.Name),

@@ -81,8 +81,9 @@ public sealed class DiscoveryTests
         }
 
         await AllReadyAsync(cluster, after);
-        NodeResponse response = await after[2].Http.GetAsync("k");
-        Assert.Equal("kept", response.Value);
+        NodeResponse? response = null;
+        await cluster.HoldsAsync("a read succeeds", async () => (response = await after[2].Http.GetAsync("k")).Outcome == Outcome.Done);
+        Assert.Equal("kept", response!.Value);
         foreach (DiscoveringNode node in after)
         {
             await cluster.HoldsAsync($"the members know where {node.Name} is",

@@ -8,7 +8,7 @@ public sealed class ExactBytesTests
     [Fact]
     public async Task File_PutUnderAnEncodedKey_IsTheSameOnEveryNode()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(3, TestCluster.LongTimeouts);
         using var http = new HttpClient();
         var random = new Random(5);
         foreach (TestNode writer in cluster.Nodes)

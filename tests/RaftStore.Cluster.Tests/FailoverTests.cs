@@ -35,6 +35,7 @@ public sealed class FailoverTests
         TestNode paused = await cluster.LeaderAsync();
         await cluster.PutAsync(paused, "k", "before the pause");
 
+        long term = await cluster.TermAsync();
         paused.Pause();
         TestNode next = await cluster.LeaderAsync(otherThan: paused);
         NodeResponse written = await cluster.PutAsync(next, "k", "during the pause");
@@ -45,8 +46,8 @@ public sealed class FailoverTests
 
         Assert.True(response.Outcome != Outcome.Done || (response.Value == "during the pause" && response.Revision >= written.Revision), $"{response}");
         Assert.Equal("during the pause", (await cluster.GetAsync(paused, "k")).Value);
-        await cluster.HoldsAsync($"{paused.Name} follows", async () =>
-            await paused.Http.JsonAsync("/v1/status") is { } status && status.GetProperty("role").GetString() == "follower");
+        await cluster.HoldsAsync($"{paused.Name} follows, or was elected again", async () => await paused.Http.JsonAsync("/v1/status") is { } status
+            && (status.GetProperty("role").GetString() == "follower" || status.GetProperty("term").GetInt64() > term + 1));
     }
 
     [Theory]
@@ -66,6 +67,8 @@ public sealed class FailoverTests
             node.Kill();
         }
 
+        // It may have been elected between the two kills. Then it would accept the write, which could commit after the restart.
+        await LooksForALeaderAsync();
         await cluster.HoldsAsync("a write is refused as not applied",
             async () => await left.Http.PutAsync("k", "lost") is { Outcome: Outcome.NotApplied, Status: 503 });
         NodeResponse read = await left.Http.GetAsync("k");
@@ -77,8 +80,7 @@ public sealed class FailoverTests
         // After a start, it does not know whether the others have turned on the permission checks. That matters once there are users.
         left.Kill();
         left.Start();
-        await cluster.HoldsAsync("it looks for a leader in vain",
-            async () => (await left.Http.JsonAsync("/v1/status"))?.ToString().Contains("candidate", StringComparison.OrdinalIgnoreCase) == true);
+        await LooksForALeaderAsync();
         Assert.Equal(hasUser, (await left.Http.GetAsync("k", "stale")).Outcome != Outcome.Done);
 
         foreach (TestNode node in cluster.Nodes.Where(node => node != left))
@@ -88,6 +90,9 @@ public sealed class FailoverTests
 
         await cluster.AllReadyAsync();
         Assert.Equal("v", (await cluster.GetAsync(left, "k")).Value);
+
+        Task LooksForALeaderAsync() => cluster.HoldsAsync("it looks for a leader in vain",
+            async () => (await left.Http.JsonAsync("/v1/status"))?.ToString().Contains("candidate", StringComparison.OrdinalIgnoreCase) == true);
     }
 
     [Fact]

@@ -29,8 +29,8 @@ public sealed class LaggingFollowerTests
     public async Task Follower_FrozenForLong_CatchesUpFromTheLogDuringWrites()
     {
         using TestCluster cluster = await TestCluster.StartAsync(3);
-        TestNode follower = (await cluster.FollowersAsync())[0];
         TestNode leader = await cluster.LeaderAsync();
+        TestNode follower = cluster.Nodes.First(node => node != leader);
         string filling = new('x', 1_000_000);
         follower.Pause();
         for (int i = 0; i < 90; i++)

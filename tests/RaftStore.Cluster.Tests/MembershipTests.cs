@@ -98,7 +98,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Member_AtAWrongAddress_IsNotAdded()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(3, TestCluster.LongTimeouts);
         using TestCluster foreign = await TestCluster.StartAsync(1);
         NodeClient asked = cluster.Nodes[0].Http;
         int silent = Ports.Next();
@@ -128,7 +128,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Replacement_RequestedTwice_HappensOnce()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(3, TestCluster.LongTimeouts);
         TestNode asked = cluster.Nodes[0];
         const string Body = """{"name":"n3","peer":"127.0.0.1:9"}""";
 
@@ -140,7 +140,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Member_OneOfTwo_IsNotRemovedWithoutForce()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(3, TestCluster.LongTimeouts);
         Assert.Equal(0, await cluster.RemoveAsync(cluster.Nodes[2]));
 
         (int status, string body) = await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Delete, $"/v1/cluster/members/{cluster.Nodes[1].Name}", null);
@@ -169,7 +169,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Leader_AskedToStop_TransfersLeadershipFirst()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(3, TestCluster.LongTimeouts);
         TestNode leader = await cluster.LeaderAsync();
 
         Assert.Equal(0, await leader.StopAsync());

@@ -9,13 +9,10 @@ public sealed class PeerPortTests
     private const long HighestTerm = 1L << 60;
     private const byte PreVoteResponse = 2, VoteRequest = 3, Heartbeat = 7, TimeoutNow = 13;
 
-    // Long elections, so that a slow machine does not depose the leader.
-    private static readonly string[] LongElections = ["--heartbeat-interval", "200ms", "--election-timeout-min", "3s", "--election-timeout-max", "4s"];
-
     [Fact]
     public async Task HighestTerm_FromANonMember_IsIgnored()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, LongElections);
+        using TestCluster cluster = await TestCluster.StartAsync(3, TestCluster.LongTimeouts);
         await cluster.PutAsync(cluster.Nodes[0], "k", "v");
         TestNode leader = await cluster.LeaderAsync();
         long term = await cluster.TermAsync();

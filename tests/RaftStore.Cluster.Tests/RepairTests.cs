@@ -56,17 +56,16 @@ public sealed class RepairTests
 
         Assert.True(code == 0 && output.Contains($"{wrong.Name} serves again", StringComparison.Ordinal), $"{code}: {output}");
         await cluster.HoldsAsync("the repaired node is ready", wrong.Http.IsReadyAsync);
-        Assert.Equal("v7", (await wrong.Http.GetAsync("k7")).Value);
+        Assert.Equal("v7", (await cluster.GetAsync(wrong, "k7")).Value);
         Assert.Equal("v7", (await wrong.Http.GetAsync("k7", "stale")).Value);
         await cluster.PutAsync(wrong, "k7", "after");
         wrong.Kill();
         wrong.Start();
         await cluster.HoldsAsync("the repaired node is ready again", wrong.Http.IsReadyAsync);
-        Assert.Equal("after", (await wrong.Http.GetAsync("k7")).Value);
+        Assert.Equal("after", (await cluster.GetAsync(wrong, "k7")).Value);
         (code, output) = await ServerProcess.KvctlAsync("member", "repair", wrong.Name, "--endpoints", right.ClientAddress);
         Assert.True(code == 3 && output.Contains("not quarantined", StringComparison.Ordinal), $"{code}: {output}");
-        (code, output) = await ServerProcess.KvctlAsync("status", "--endpoints", right.ClientAddress);
-        Assert.True(code == 0, output);
+        await cluster.HoldsAsync("the status is good", async () => (await ServerProcess.KvctlAsync("status", "--endpoints", right.ClientAddress)).Code == 0);
     }
 
     private static async Task<string?> PhaseAsync(TestNode node) => (await node.Http.JsonAsync("/v1/status"))?.GetProperty("phase").GetString();

@@ -16,11 +16,11 @@ public sealed class ScriptTests : IAsyncLifetime
         Assert.True(code == 0, output);
         Assert.All(["n1", "n2", "n3", "leader", "Three things to try"], word => Assert.Contains(word, output, StringComparison.Ordinal));
 
-        await ExpectAsync(0, "kvctl", "put", "greeting", "hello");
+        await PutInTheEndAsync("greeting", "hello");
         Assert.Equal("hello", (await ExpectAsync(0, "kvctl", "get", "greeting")).Trim());
         await ExpectAsync(0, "cluster.sh", "kill", "leader");
         Assert.Equal("hello", (await ExpectAsync(0, "kvctl", "get", "greeting")).Trim());
-        await ExpectAsync(0, "kvctl", "put", "greeting", "again");
+        await PutInTheEndAsync("greeting", "again");
 
         (_, string status) = await RunAsync("cluster.sh", "status");
         string killed = status.Split('\n').Single(line => line.Contains("stopped", StringComparison.Ordinal)).Split(' ')[0];
@@ -31,7 +31,7 @@ public sealed class ScriptTests : IAsyncLifetime
 
         // Run it again: running nodes are left alone, paused ones continue.
         await ExpectAsync(0, "cluster.sh", "up");
-        Assert.DoesNotContain("paused", await ExpectAsync(0, "cluster.sh", "status"), StringComparison.Ordinal);
+        await AreHealthyAsync(3);
 
         // Cut the network for real: the leader is alone, and the others continue without it.
         await ExpectAsync(0, "cluster.sh", "isolate", "leader");
@@ -42,7 +42,7 @@ public sealed class ScriptTests : IAsyncLifetime
         Assert.Equal("cut", (await ExpectAsync(0, "kvctl", "get", "greeting")).Trim());
         await ExpectAsync(0, "cluster.sh", "heal");
         await ExpectAsync(2, "cluster.sh", "partition", "1,2");
-        await ExpectAsync(0, "kvctl", "put", "greeting", "again");
+        await PutInTheEndAsync("greeting", "again");
         await ExpectAsync(2, "cluster.sh", "kill", "4");
         await ExpectAsync(0, "cluster.sh", "down");
         Assert.Contains("stopped", await RunAsync("cluster.sh", "status") is var down ? down.Output : string.Empty, StringComparison.Ordinal);
@@ -75,6 +75,7 @@ public sealed class ScriptTests : IAsyncLifetime
         // For an election timeout, the followers still report the paused leader.
         await ExpectAsync(0, "cluster.sh", "pause", "leader");
         await ExpectAsync(0, "cluster.sh", "kill", "leader");
+        await ExpectAsync(2, "cluster.sh", "resume", "leader");
         await AreHealthyAsync(3);
     }
 
@@ -94,7 +95,7 @@ public sealed class ScriptTests : IAsyncLifetime
         }, () => status);
     }
 
-    /// <summary>Until a leader that is cut off notices it, it accepts writes whose outcome is unknown.</summary>
+    /// <summary>Repeats a put that meets a leader change. A leader that is cut off, or stalls, accepts writes whose outcome is unknown.</summary>
     private async Task PutInTheEndAsync(string key, string value)
     {
         int code;
@@ -125,6 +126,7 @@ public sealed class ScriptTests : IAsyncLifetime
             {
                 ["DATA_DIR"] = _directory,
                 ["KVCTL_TIMEOUT"] = "40s",
+                ["RAFTSTORE_REQUEST_TIMEOUT"] = "14s",
 
                 // As kvctl check does. Defect: the restarted node refused to run with it.
                 ["RAFTSTORE_NODE_ADDRESS"] = arguments is ["start", ['n', char number]] ? $"127.0.0.1:{_basePort + number - '0'}" : null,

@@ -20,7 +20,7 @@ public sealed class SecurityGuideTests : IDisposable
         string page = await File.ReadAllTextAsync(Path.Combine(ServerProgram.RepositoryRoot, "docs", "security.md"));
         MatchCollection examples = GuideTests.Example().Matches(page);
         Assert.Equal(Regex.Count(page, "```bash"), examples.Count);
-        (int clients, int peers) = (FreePorts(), FreePorts());
+        (int clients, int peers) = (FreePorts(1100), FreePorts(1500));
         string script = string.Concat(examples.Select(example => $"{example.Groups["script"].Value}\necho '{Mark}'\n"))
             .Replace("127.0.0.1:740", string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{clients}"), StringComparison.Ordinal)
             .Replace("127.0.0.1:750", string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{peers}"), StringComparison.Ordinal);
@@ -33,11 +33,11 @@ public sealed class SecurityGuideTests : IDisposable
         }
     }
 
-    /// <summary>The first digits of a decade of ports that nobody uses.</summary>
-    private static int FreePorts()
+    /// <summary>The first digits of a decade of ports that nobody uses, below the range of <see cref="Ports"/>.</summary>
+    private static int FreePorts(int first)
     {
         int[] used = [.. IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Select(listener => listener.Port / 10)];
-        return Enumerable.Repeat(0, 1000).Select(_ => Random.Shared.Next(1100, 3200)).First(decade => !used.Contains(decade));
+        return Enumerable.Repeat(0, 1000).Select(_ => Random.Shared.Next(first, first + 400)).First(decade => !used.Contains(decade));
     }
 
     private async Task<string> RunAsync(string script)
@@ -57,6 +57,9 @@ public sealed class SecurityGuideTests : IDisposable
             {
                 ["XDG_CONFIG_HOME"] = Path.Combine(_directory.FullName, "config"),
                 ["KVCTL_TIMEOUT"] = "2m",
+                ["RAFTSTORE_ELECTION_TIMEOUT_MIN"] = "6s",
+                ["RAFTSTORE_ELECTION_TIMEOUT_MAX"] = "7s",
+                ["RAFTSTORE_REQUEST_TIMEOUT"] = "14s",
                 ["PATH"] = $"{_directory.FullName}:{Environment.GetEnvironmentVariable("PATH")}",
             },
         })!;

@@ -12,7 +12,9 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
     private readonly SimulatedWorld _world;
     private readonly SimulatedMachine _machine;
     private readonly PriorityLevel _level;
-    private readonly List<QueuedRequest> _waiting = [];
+
+    /// <summary>The queued requests, oldest first, each with the end of its maximum wait in milliseconds.</summary>
+    private readonly OrderedDictionary<QueuedRequest, long> _waiting = [];
     private long _usedSeats;
 
     public SimulatedAdmission(SimulatedWorld world, SimulatedMachine machine)
@@ -41,7 +43,7 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
         else
         {
             QueuedRequest request = new(_level, flow, cost) { MaxWaitMs = maxWaitMs };
-            _waiting.Add(request);
+            _waiting.Add(request, _machine.NowMs + maxWaitMs);
             request.OnCompleted(() => resume(request.GetResult() ? request.Seats : null));
         }
 
@@ -60,21 +62,22 @@ internal sealed class SimulatedAdmission : VirtualTimeProvider, IDisposable
     {
         string client = request.Flow.Client;
         _world.Coverage.Hit("queued request overtook an older one", request.GetResult() && _waiting.IndexOf(request) > 0 ? 1 : 0);
-        SimAssert.That(_waiting.Remove(request), $"{_machine.Id} resumes a request of {client} twice");
+        SimAssert.That(_waiting.Remove(request, out long deadlineMs), $"{_machine.Id} resumes a request of {client} twice");
         switch (request.Rejection)
         {
             case QueueRejection.None:
-                SimAssert.That(!request.HasExpired(_level.NowUs), $"{_machine.Id} starts a request of {client} after its maximum wait");
+                SimAssert.That(_machine.NowMs < deadlineMs, $"{_machine.Id} starts a request of {client} after its maximum wait");
                 _world.Coverage.Hit(request.Seats.IsReserve ? "queued request took a reserve seat" : "queued request started");
                 _usedSeats += request.Cost;
                 break;
             case QueueRejection.QueueFull:
-                bool isModest = request.Cost == 1 && _waiting.TrueForAll(other => other.Flow.Client != client);
-                SimAssert.That(!isModest || _waiting.CountBy(other => other.Flow.Client).All(other => other.Value == 1),
+                bool isModest = request.Cost == 1 && _waiting.Keys.All(other => other.Flow.Client != client);
+                SimAssert.That(!isModest || _waiting.Keys.CountBy(other => other.Flow.Client).All(other => other.Value == 1),
                     $"{_machine.Id} rejects the only request of {client}, although another client has several in the queue");
                 _world.Coverage.Hit("request rejected by a full queue");
                 break;
             default:
+                SimAssert.That(_machine.NowMs >= deadlineMs, $"{_machine.Id} rejects a request of {client} before its maximum wait");
                 _world.Coverage.Hit("request timed out in the queue");
                 break;
         }

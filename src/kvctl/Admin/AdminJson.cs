@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Admin;
 
 internal sealed record MemberChangeOutput(string Id, string? Warning);
 
-internal sealed record MemberRepairOutput(string Member, long SnapshotIndex);
+internal sealed record MemberRepairOutput(string Member, long? SnapshotIndex);
 
 internal sealed record MemberListOutput(
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader,

@@ -34,14 +34,15 @@ internal static class MemberRepairCommand
     private static async Task<int> RunAsync(Session session, string member, bool trusts, CancellationToken cancellationToken)
     {
         RepairProgress? last = null;
-        bool mayHaveStarted = false;
-        long deadlineMs = Environment.TickCount64 + (long)session.Timeout.TotalMilliseconds;
+
+        // Null until a request may have started the repair.
+        long? deadlineMs = null;
         while (last is not { IsDone: true })
         {
             try
             {
                 RepairProgress now = await session.Client.Members.RepairAsync(member, trusts, cancellationToken);
-                (mayHaveStarted, deadlineMs) = (true, Environment.TickCount64 + (long)ProgressTimeout.TotalMilliseconds);
+                deadlineMs = Environment.TickCount64 + (long)ProgressTimeout.TotalMilliseconds;
                 if (!now.IsDone && (now.Stage != last?.Stage || now.ReceivedBytes != last.ReceivedBytes))
                 {
                     session.Note($"{member}: {Describe(now)}");
@@ -49,23 +50,29 @@ internal static class MemberRepairCommand
 
                 last = now;
             }
-            catch (RaftStoreException failure) when (mayHaveStarted && failure.Type?.EndsWith(":not-quarantined", StringComparison.Ordinal) == true)
+            catch (RaftStoreException failure) when (deadlineMs is not null && failure.Type?.EndsWith(":not-quarantined", StringComparison.Ordinal) == true)
             {
                 // The member is no longer quarantined, so the repair has finished since the last poll.
                 break;
             }
-            catch (RaftStoreException failure) when ((mayHaveStarted || failure.Outcome == WriteOutcome.Unknown) && failure.Status is (null or >= 500)
-                && Environment.TickCount64 < deadlineMs)
+            catch (RaftStoreException failure) when ((deadlineMs is not null || failure.MayHaveBeenApplied()) && failure.Status is (null or >= 500))
             {
+                deadlineMs ??= Environment.TickCount64 + (long)session.Timeout.TotalMilliseconds;
+                if (Environment.TickCount64 >= deadlineMs)
+                {
+                    // The last request may have been refused, but an earlier one was not.
+                    throw new RaftStoreException(
+                        failure.Code, WriteOutcome.Unknown, $"{member} reports no progress. If the repair has begun, it continues.", failure);
+                }
+
                 // A repeated request joins a running repair.
-                mayHaveStarted = true;
                 await Task.Delay(RetryDelay, cancellationToken);
             }
         }
 
-        long index = last?.SnapshotIndex ?? 0;
+        long? index = last is { IsDone: true } or { SnapshotIndex: > 0 } ? last.SnapshotIndex : null;
         string how = index > 0 ? string.Create(CultureInfo.InvariantCulture, $"it has the leader's state of entry {index}")
-            : last is { IsDone: true } ? "its own state is trusted" : "it is not quarantined";
+            : index == 0 ? "its own state is trusted" : "it is not quarantined";
         session.Print(session.IsJson ? Json.Line(new(member, index), AdminJson.Default.MemberRepairOutput) : $"{member} serves again: {how}\n");
         return ExitCode.Ok;
     }

@@ -105,8 +105,7 @@ internal static class BenchCommand
         }
 
         options = options with { Endpoints = reachable };
-        if (options.Target == BenchTarget.RaftStore
-            && (await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken)).Leader is null or "")
+        if (options.Target == BenchTarget.RaftStore && await session.WaitForLeaderAsync(cancellationToken) is null)
         {
             session.Note("bench: there is no leader, so every request would be refused; kvctl status shows which nodes are down");
             return ExitCode.Unavailable;

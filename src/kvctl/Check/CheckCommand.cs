@@ -77,8 +77,7 @@ internal static class CheckCommand
     private static async Task<int> RunAsync(Session session, CheckRunOptions options, CancellationToken cancellationToken)
     {
         RequireWritable(options.ReportPath);
-        ClusterStatus cluster = await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken);
-        if (string.IsNullOrEmpty(cluster.Leader))
+        if (await session.WaitForLeaderAsync(cancellationToken) is not { } cluster)
         {
             session.Note("check: there is no leader, so every request would be refused; kvctl status shows which nodes are down");
             return ExitCode.Unavailable;

@@ -34,7 +34,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
                 { Leaders = _leaders })];
         try
         {
-            await RequireFaultInjectionAsync(connections);
+            await RequireFaultInjectionAsync(connections, cancellationToken);
             return await CheckAsync(connections, cancellationToken);
         }
         finally
@@ -169,11 +169,15 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         }
     }
 
-    private async Task RequireFaultInjectionAsync(NodeConnection[] connections)
+    private async Task RequireFaultInjectionAsync(NodeConnection[] connections, CancellationToken cancellationToken)
     {
         foreach (NodeConnection connection in options.NeedsFaultInjection ? connections : [])
         {
-            if (await connection.GetAsync("/v1/faults", ApiJson.Default.NodeFaults) is null)
+            try
+            {
+                await session.Client.Faults.GetAsync(connection.Node.Endpoint, cancellationToken);
+            }
+            catch (RaftStoreException failure) when (failure.Status == 404)
             {
                 throw new UsageException(
                     $"--chaos partition, oneway, delay, grey, stall, reset and zone need nodes that were started with --enable-fault-injection, and "

@@ -21,7 +21,7 @@ internal sealed class NodeConnection : IDisposable
     {
         Node = node;
         _clock = clock;
-        var handler = new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false, ConnectTimeout = TimeSpan.FromSeconds(1) };
+        var handler = new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false, ConnectTimeout = timeout };
         handler.SslOptions = tls ?? handler.SslOptions;
         _http = new HttpClient(handler) { BaseAddress = node.Endpoint, Timeout = timeout };
         _http.DefaultRequestHeaders.Authorization = authorization;

@@ -34,7 +34,7 @@ internal static class ClusterCommand
             Description = "Gives the nodes of a new cluster these zones in turn, such as a,b,c. With a=10, the nodes of zone a get the leader priority 10.",
             HelpName = "ZONE,…",
         };
-        var node = new Argument<string?>("NODE") { Description = "A number (1), a name (n1), or leader.", Arity = ArgumentArity.ZeroOrOne };
+        var node = new Argument<string?>("NODE") { Description = "A number (1), a name (n1), or leader (if it runs).", Arity = ArgumentArity.ZeroOrOne };
         var groups = new Argument<string[]>("GROUP") { Description = "Nodes, separated by commas, such as 1,2." };
         var readReplica = new Option<bool>("--read-replica") { Description = "The node joins as a read replica, and never votes." };
         var follow = new Option<bool>("-f") { Description = "Follows the log." };
@@ -45,8 +45,9 @@ internal static class ClusterCommand
             return command;
         }
 
-        Command NodeVerb(string name, string description, Func<ClusterManager, int, Task> run) =>
-            Verb(new(name, description) { node }, async (cluster, parsed) => await run(cluster, await cluster.ResolveAsync(parsed.GetValue(node))));
+        Command NodeVerb(string name, string description, Func<ClusterManager, int, Task> run, bool allowsLeader = true) =>
+            Verb(new(name, description) { node },
+                async (cluster, parsed) => await run(cluster, await cluster.ResolveAsync(parsed.GetValue(node), allowsLeader)));
 
         return new Command("cluster", Help)
         {
@@ -56,9 +57,9 @@ internal static class ClusterCommand
             Verb(new("status", "Shows the processes and the members."), (cluster, _) => cluster.StatusAsync()),
             NodeVerb("kill", "Kills a node (SIGKILL), like a crash.", (cluster, number) => cluster.KillAsync(number)),
             NodeVerb("stop", "Shuts a node down gracefully (SIGTERM). Not on Windows.", (cluster, number) => cluster.StopAsync(number)),
-            NodeVerb("start", "Starts a node again.", (cluster, number) => cluster.StartAsync(number)),
+            NodeVerb("start", "Starts a node again.", (cluster, number) => cluster.StartAsync(number), allowsLeader: false),
             NodeVerb("pause", "Freezes a node (SIGSTOP), like a machine that hangs. Not on Windows.", (cluster, number) => cluster.PauseAsync(number)),
-            NodeVerb("resume", "Resumes a paused node (SIGCONT).", (cluster, number) => cluster.ResumeAsync(number)),
+            NodeVerb("resume", "Resumes a paused node (SIGCONT).", (cluster, number) => cluster.ResumeAsync(number), allowsLeader: false),
             Verb(new("partition", "Partitions the nodes into groups. A node in no group still reaches all.") { groups },
                 (cluster, parsed) => cluster.ChaosAsync(["partition", .. parsed.GetValue(groups) ?? []])),
             NodeVerb("isolate", "Cuts a node off from all others.", (cluster, number) => cluster.ChaosAsync("isolate", $"n{number}")),

@@ -168,12 +168,13 @@ internal sealed class ClusterManager
     }
 
     /// <summary>Loads the cluster, and resolves <c>1</c>, <c>n1</c> or <c>leader</c> to a node number.</summary>
-    public async Task<int> ResolveAsync(string? word)
+    public async Task<int> ResolveAsync(string? word, bool allowsLeader = true)
     {
         Load();
         if (word == "leader")
         {
-            return await FindLeaderAsync() ?? throw new ClusterException($"No node reports a leader; see: {_self} status");
+            return !allowsLeader ? throw Refusal($"A stopped or paused node is not the leader. Give its number; see: {_self} status")
+                : await FindLeaderAsync() ?? throw new ClusterException($"No node reports a leader; see: {_self} status");
         }
 
         if (NumberOf(word) is not { } node || node > _cluster.Size)
@@ -237,7 +238,7 @@ internal sealed class ClusterManager
     public Task ChaosAsync(params string[] args)
     {
         Load();
-        return ForwardAsync(["--timeout", Variable("KVCTL_TIMEOUT") ?? "3s", "chaos", .. args]);
+        return ForwardAsync([.. TimeoutOr("3s"), "chaos", .. args]);
     }
 
     public async Task AddAsync(bool isReadReplica)
@@ -245,7 +246,7 @@ internal sealed class ClusterManager
         Load();
         RequireRunning();
         await AddNodeAsync(isReadReplica);
-        await ForwardAsync("status");
+        await KvctlAsync(["status"]);
     }
 
     public async Task RemoveAsync(int node)
@@ -259,7 +260,7 @@ internal sealed class ClusterManager
         await WaitForExitAsync(StopTimeout, node);
         ClusterDirectory.Delete(_cluster.Data(node));
         ClusterDirectory.Delete(_cluster.RunFile(node, "joins"));
-        await ForwardAsync("status");
+        await KvctlAsync(["status"]);
     }
 
     public async Task ReplaceAsync(int node)
@@ -274,7 +275,7 @@ internal sealed class ClusterManager
             // The old node is killed only after the cluster has accepted the replacement. The --force option is needed because the old node may still be
             // running.
             // A read replica needs no "member replace", because the new replica replaces the old member when it joins.
-            string[] replace = ["--timeout", "30s", "member", "replace", $"n{node}", "--peer", _cluster.PeerAddress(node), "--force"];
+            string[] replace = [.. TimeoutOr("30s"), "member", "replace", $"n{node}", "--peer", _cluster.PeerAddress(node), "--force"];
             _ = (_cluster.IsReadReplica(node) ? "" : await QueryAsync(replace))
                 ?? throw new ClusterException($"n{node} was not replaced; the reason is above. Its process and its data were left alone.");
             _cluster.Find(node)?.Kill();
@@ -290,7 +291,7 @@ internal sealed class ClusterManager
 
         await JoinAsync(node);
         ClusterDirectory.Delete(oldData);
-        await ForwardAsync("status");
+        await KvctlAsync(["status"]);
     }
 
     public async Task LogsAsync(int node, bool follow)
@@ -317,6 +318,8 @@ internal sealed class ClusterManager
     }
 
     private string? Variable(string name) => _io.Environment(name) is { Length: > 0 } value ? value : null;
+
+    private string[] TimeoutOr(string byDefault) => ["--timeout", Variable("KVCTL_TIMEOUT") ?? byDefault];
 
     private void Print(string line) => _io.Output.Write(Encoding.UTF8.GetBytes(line + "\n"));
 
@@ -571,8 +574,8 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Returns the running node that reports itself as the leader. Waits for an election if a majority of the voters runs.</summary>
-    /// <remarks>A follower may still report a leader that has just been killed. Even error responses have the leader header.</remarks>
+    /// <summary>Returns the running node that leads. Waits for an election if a majority of the voters runs.</summary>
+    /// <remarks>For a while, followers still report a dead leader, and an isolated leader still reports itself. So the node must confirm a read.</remarks>
     private async Task<int?> FindLeaderAsync()
     {
         using HttpClient http = CreateHttpClient();
@@ -581,8 +584,9 @@ internal sealed class ClusterManager
             int[] running = [.. _cluster.Voters.Where(node => _cluster.Find(node) is { IsPaused: false })];
             foreach (int node in running)
             {
-                using HttpResponseMessage? response = await ProbeAsync(http, node, "/v1/cluster");
-                if (response is not null && response.Headers.TryGetValues("RaftStore-Leader", out var names) && NumberOf(names.First()) == node)
+                using HttpResponseMessage? response = await ProbeAsync(http, node, "/readyz/linearizable_read");
+                if (response is { IsSuccessStatusCode: true } && response.Headers.TryGetValues("RaftStore-Leader", out var names)
+                    && NumberOf(names.First()) == node)
                 {
                     return node;
                 }

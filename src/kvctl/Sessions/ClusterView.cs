@@ -6,6 +6,8 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>The status of one cluster, gathered from every endpoint and every member.</summary>
 internal sealed class ClusterView
 {
+    private static readonly TimeSpan MaxFirstTimeout = TimeSpan.FromSeconds(8);
+
     private ClusterView(string? clusterId, ClusterStatus? cluster, IReadOnlyList<MemberRow> rows, IReadOnlyList<ForeignNode> foreignNodes)
     {
         ClusterId = clusterId;
@@ -98,7 +100,7 @@ internal sealed class ClusterView
     /// <exception cref="RaftStoreException">Every node denies access or has an untrusted certificate.</exception>
     public static async Task<ClusterView> TakeAsync(Session session, CancellationToken cancellationToken)
     {
-        TimeSpan first = TimeSpan.FromTicks(Math.Min(session.Timeout.Ticks, 2 * session.ConnectTimeout.Ticks));
+        TimeSpan first = new[] { session.Timeout, 2 * session.ConnectTimeout, MaxFirstTimeout }.Min();
         ClusterView view = await TakeAsync(session, first, cancellationToken);
         return view.HasReachableNode || first == session.Timeout ? view : await TakeAsync(session, session.Timeout - first, cancellationToken);
     }

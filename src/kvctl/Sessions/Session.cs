@@ -1,6 +1,8 @@
+using System.Diagnostics;
 using System.Net.Http.Headers;
 using System.Net.Security;
 using RaftStore.Client;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
@@ -82,6 +84,21 @@ internal sealed class Session : IDisposable
 
     /// <summary>Whether the command has begun to talk to the cluster.</summary>
     public bool HasClient => _client is not null;
+
+    /// <summary>Returns the members once the cluster has a leader; null if no election ends within <see cref="Timeout"/>.</summary>
+    /// <exception cref="RaftStoreException">No node responds.</exception>
+    public async Task<ClusterStatus?> WaitForLeaderAsync(CancellationToken cancellationToken)
+    {
+        for (var waited = Stopwatch.StartNew(); waited.Elapsed < Timeout; await Task.Delay(TimeSpan.FromMilliseconds(200), cancellationToken))
+        {
+            if (await Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken) is { Leader.Length: > 0 } cluster)
+            {
+                return cluster;
+            }
+        }
+
+        return null;
+    }
 
     /// <summary>Creates a client for a command line. The client uses only the given endpoints, and opens no session. Requests fail fast if no node is
     /// listening.</summary>

@@ -59,6 +59,17 @@ public sealed class MemberRepairCommandTests
     }
 
     [Fact]
+    public async Task Repair_SilenceThenRefusals_IsUnknown()
+    {
+        using ScriptedServer server = new((_, before) => before == 0 ? Reply.Silence : Reply.Problem(503, "no-leader", "not-applied"));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2", "--timeout", "8s");
+
+        Assert.Equal(5, ran.Code);
+        Assert.Contains("n2 reports no progress", ran.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Repair_TrustState_IsInTheRequest()
     {
         using ScriptedServer server = new(_ => Response(200, "done", 0, 0, 0));

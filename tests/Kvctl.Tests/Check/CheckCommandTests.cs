@@ -52,6 +52,7 @@ public sealed class CheckCommandTests : IDisposable
         Assert.Equal((4, 0), (ran.Code, writes));
         Assert.Contains("there is no leader", ran.Error, StringComparison.Ordinal);
         Assert.Contains("kvctl status", ran.Error, StringComparison.Ordinal);
+        Assert.True(server.Requests.Count > 1, "check did not wait for an election");
     }
 
     [Fact]

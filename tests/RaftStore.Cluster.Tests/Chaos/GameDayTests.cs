@@ -56,6 +56,7 @@ public sealed class GameDayTests : IAsyncLifetime
             Environment =
             {
                 ["DATA_DIR"] = _directory,
+                ["KVCTL_TIMEOUT"] = "40s",
                 ["BASE_PORT"] = _basePort.ToString(CultureInfo.InvariantCulture),
                 ["KVCTL_ENDPOINTS"] = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{_basePort + 1}"),
             },

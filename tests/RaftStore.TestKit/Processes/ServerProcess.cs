@@ -42,7 +42,7 @@ public sealed class ServerProcess : IDisposable
     /// <summary>Runs <c>kvctl</c> and waits for it to end.</summary>
     public static async Task<(int Code, string Output)> KvctlAsync(params string[] arguments)
     {
-        using ServerProcess kvctl = StartProgram([ServerProgram.DotnetPath, ServerProgram.KvctlPath, .. arguments]);
+        using ServerProcess kvctl = StartProgram(["env", "KVCTL_TIMEOUT=40s", ServerProgram.DotnetPath, ServerProgram.KvctlPath, .. arguments]);
         int code = await kvctl.ExitCodeAsync();
         return (code, kvctl.Output);
     }

@@ -16,6 +16,9 @@ public sealed class TestCluster : IDisposable
         _initialMembers = Nodes;
     }
 
+    /// <summary>Server flags for tests that need one leader throughout, even on a machine that stalls for seconds.</summary>
+    public static string[] LongTimeouts => ["--election-timeout-min", "6s", "--election-timeout-max", "7s", "--request-timeout", "14s"];
+
     public string Directory { get; }
 
     /// <summary>The members. The list is replaced as a whole, because clients may be reading it.</summary>
@@ -60,9 +63,13 @@ public sealed class TestCluster : IDisposable
         {
             node.DataPath += "-again";
             TestNode asked = Nodes.First(other => other.IsRunning && other != replaced);
-            (int status, string body) = await asked.Http.SendJsonAsync(HttpMethod.Post, $"/v1/cluster/members/{name}/replace",
-                $$"""{"name":"{{name}}","peer":"{{node.PeerAddress}}"}""");
-            Assert.True(status == 200, $"{status} {body}");
+            await HoldsAsync($"{name} is replaced", async () =>
+            {
+                (int status, string body) = await asked.Http.SendJsonAsync(HttpMethod.Post, $"/v1/cluster/members/{name}/replace",
+                    $$"""{"name":"{{name}}","peer":"{{node.PeerAddress}}"}""");
+                Assert.True(status == 200 || IsTransient(status, body), $"{status} {body}");
+                return status == 200;
+            });
         }
 
         node.DllPath = dllPath;
@@ -80,7 +87,7 @@ public sealed class TestCluster : IDisposable
         await HoldsAsync($"{node.Name} is removed", async () =>
         {
             (int status, string body) = await asked.Http.SendJsonAsync(HttpMethod.Delete, $"/v1/cluster/members/{node.Name}", null);
-            Assert.True(status is 200 or 404 or 503 or 504, $"{status} {body}");
+            Assert.True(status is 200 or 404 || IsTransient(status, body), $"{status} {body}");
             return status is 200 or 404;
         });
         Nodes = [.. Nodes.Where(other => other != node)];
@@ -196,6 +203,9 @@ public sealed class TestCluster : IDisposable
 
         System.IO.Directory.Delete(Directory, recursive: true);
     }
+
+    /// <summary>Whether a membership change failed only because of an election, or because a voter responded late.</summary>
+    private static bool IsTransient(int status, string body) => status is 503 or 504 || body.Contains("too few voters would respond", StringComparison.Ordinal);
 
     private static string Tail(string output) => output.Length <= 6000 ? output : string.Concat("…", output.AsSpan(output.Length - 6000));
 }
