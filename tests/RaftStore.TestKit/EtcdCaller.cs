@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using Grpc.Core;
 using Grpc.Net.Client;
@@ -34,7 +35,15 @@ internal sealed class EtcdCaller(Uri address, bool sharesOneConnection = false, 
     public async Task<TResponse> CallAsync<TRequest, TResponse>(Method<TRequest, TResponse> method, TRequest request, Metadata? headers = null)
         where TRequest : class
         where TResponse : class
-        => await _channel.CreateCallInvoker().AsyncUnaryCall(method, null, new CallOptions(headers, cancellationToken: _deadline.Token), request);
+    {
+        // Encode first. Grpc.Net.Client encodes on the open stream, and a node drops a client that is silent for seconds.
+        ArrayBufferWriter<byte> encoded = new();
+        EtcdModel.Instance.Serialize(encoded, request);
+        Marshaller<byte[]> bytes = new(message => message, message => message);
+        Method<byte[], TResponse> raw = new(method.Type, method.ServiceName, method.Name, bytes, method.ResponseMarshaller);
+        CallOptions options = new(headers, cancellationToken: _deadline.Token);
+        return await _channel.CreateCallInvoker().AsyncUnaryCall(raw, null, options, encoded.WrittenSpan.ToArray());
+    }
 
     /// <summary>Calls a method that must refuse, and returns the code and the message.</summary>
     public async Task<(StatusCode Code, string Message)> RefusalAsync<TRequest, TResponse>(
