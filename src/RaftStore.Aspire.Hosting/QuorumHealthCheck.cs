@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using Aspire.Hosting;
 using Aspire.Hosting.ApplicationModel;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -30,7 +31,8 @@ internal sealed class QuorumHealthCheck(RaftStoreResource cluster) : IHealthChec
             using HttpResponseMessage response = await Http.GetAsync(new Uri(endpoint.Url + "/readyz"), cancellationToken).ConfigureAwait(false);
             return response.IsSuccessStatusCode;
         }
-        catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        catch (Exception exception) when (exception is HttpRequestException or SocketException or OperationCanceledException
+            && !cancellationToken.IsCancellationRequested)
         {
             return false;
         }

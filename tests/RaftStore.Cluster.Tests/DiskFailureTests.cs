@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net.Sockets;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -130,7 +131,7 @@ public sealed class DiskFailureTests
             await http.GetAsync($"{node.ClientAddress}/livez");
             return true;
         }
-        catch (HttpRequestException)
+        catch (Exception e) when (e is HttpRequestException or SocketException)
         {
             return false;
         }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Net.Sockets;
 using System.Text.Json;
 
 namespace RaftStore.Etcd.Tests;
@@ -69,7 +70,7 @@ public sealed class PatroniTests
                     && member.GetProperty("role").GetString() == role && member.GetProperty("state").GetString() is { } now
                     && (now == state || now == "streaming"));
             }
-            catch (Exception e) when (e is HttpRequestException or TaskCanceledException or JsonException)
+            catch (Exception e) when (e is HttpRequestException or SocketException or TaskCanceledException or JsonException)
             {
                 return false;
             }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
+using System.Net.Sockets;
 using System.Text.Json;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
@@ -131,7 +132,7 @@ internal sealed class JoinClient : IDisposable
 
             Note($"{url}: {reason}");
         }
-        catch (Exception exception) when (exception is HttpRequestException or JsonException or FormatException
+        catch (Exception exception) when (exception is HttpRequestException or SocketException or JsonException or FormatException
             || (exception is OperationCanceledException && !_stop.IsCancellationRequested))
         {
             Note($"{url}: {(exception is HttpRequestException { InnerException: IOException } ? NoResponse : exception.GetBaseException().Message)}");

@@ -108,7 +108,7 @@ internal abstract class BenchConnection : IDisposable
                 await Task.Delay(Backoff, CancellationToken.None);
                 return e.HttpRequestError == HttpRequestError.ConnectionError ? "cannot connect" : "TLS failed";
             }
-            catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
+            catch (Exception e) when (e is HttpRequestException or SocketException or IOException or OperationCanceledException)
             {
                 return e switch
                 {

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Text.Json.Serialization.Metadata;
 using RaftStore.Contracts;
 using RaftStore.Verification.Operations;
@@ -61,7 +62,7 @@ internal sealed class NodeConnection : IDisposable
             BackoffUntilUs = NowUs(_clock) + 200_000;
             ended = operation with { Outcome = OperationOutcome.NotApplied };
         }
-        catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException or IOException)
+        catch (Exception exception) when (exception is HttpRequestException or SocketException or OperationCanceledException or IOException)
         {
             BackoffUntilUs = NowUs(_clock) + 500_000;
             ended = operation with { Outcome = OperationOutcome.Unknown };
@@ -82,7 +83,7 @@ internal sealed class NodeConnection : IDisposable
             using HttpResponseMessage response = await _http.SendAsync(request);
             return (response.StatusCode == HttpStatusCode.OK, await response.Content.ReadAsByteArrayAsync());
         }
-        catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException or IOException)
+        catch (Exception exception) when (exception is HttpRequestException or SocketException or OperationCanceledException or IOException)
         {
             return null;
         }
@@ -97,7 +98,7 @@ internal sealed class NodeConnection : IDisposable
             using HttpResponseMessage response = await _http.GetAsync(new Uri(path, UriKind.Relative), cancellationToken);
             return response.IsSuccessStatusCode ? Parse(await response.Content.ReadAsByteArrayAsync(cancellationToken), type) : null;
         }
-        catch (Exception exception) when (exception is HttpRequestException or IOException or JsonException
+        catch (Exception exception) when (exception is HttpRequestException or SocketException or IOException or JsonException
             || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
         {
             return null;

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using System.Text.Json.Serialization.Metadata;
 using RaftStore.Kvctl.Sessions;
 
@@ -42,7 +43,8 @@ internal sealed class NodeDiagnosticsClient(Session session) : IDisposable
             using HttpResponseMessage response = await _http.GetAsync(new Uri(node, target), cancellationToken);
             return new(response.IsSuccessStatusCode ? await response.Content.ReadAsByteArrayAsync(cancellationToken) : null, (int)response.StatusCode);
         }
-        catch (Exception e) when (e is HttpRequestException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+        catch (Exception e) when (e is HttpRequestException or SocketException
+            || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
         {
             return default;
         }

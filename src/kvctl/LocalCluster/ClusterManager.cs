@@ -612,7 +612,7 @@ internal sealed class ClusterManager
         {
             return await http.GetAsync(_cluster.ClientUrl(node) + path, _cancellation);
         }
-        catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
+        catch (Exception e) when (e is HttpRequestException or SocketException or OperationCanceledException)
         {
             // Only the token tells Ctrl-C from a timeout. HttpClient (.NET 10) omits the inner TimeoutException if the connection fails at the same time.
             _cancellation.ThrowIfCancellationRequested();

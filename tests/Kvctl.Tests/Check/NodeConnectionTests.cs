@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
 using RaftStore.Kvctl.Check;
 using RaftStore.Verification.Operations;
 
@@ -11,6 +13,29 @@ public sealed class NodeConnectionTests
     private static readonly Operation Put = Get with { Kind = OperationKind.Put, Value = "v" };
     private static readonly Operation Delete = Get with { Kind = OperationKind.Delete };
     private static readonly Operation List = Get with { Kind = OperationKind.Range, Key = "check/a", End = "check/z" };
+
+    // HttpClient (.NET 10.0.12) throws a bare SocketException if the reset arrives just after it has connected. Some of the attempts hit that race.
+    [Fact]
+    public async Task Put_ConnectionResetAtOnce_FailsWithoutAnException()
+    {
+        using TcpListener listener = new(IPAddress.Loopback, 0);
+        listener.Start();
+        CheckTargetNode node = new("n1", new Uri($"http://{listener.LocalEndpoint}"));
+        using NodeConnection connection = new(node, Stopwatch.StartNew(), TimeSpan.FromSeconds(30));
+
+        // Ends when the listener is closed.
+        _ = Task.Factory.StartNew(ResetAll, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        await Parallel.ForAsync(0, 2000, async (_, stop) =>
+            Assert.True((await connection.RunAsync(Put, stop)).Outcome is OperationOutcome.NotApplied or OperationOutcome.Unknown));
+
+        void ResetAll()
+        {
+            while (true)
+            {
+                listener.AcceptSocket().Close(timeout: 0);
+            }
+        }
+    }
 
     [Fact]
     public async Task Get_ValueOrNone_IsRecorded()

@@ -127,7 +127,7 @@ internal sealed partial class WideAreaCluster : IDisposable
             using HttpResponseMessage response = await _http.PutAsync($"{UrlOf(node)}/v1/kv/k", new StringContent("v"), cancellationToken);
             return response.IsSuccessStatusCode;
         }
-        catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException)
+        catch (Exception exception) when (exception is HttpRequestException or SocketException or OperationCanceledException)
         {
             return false;
         }

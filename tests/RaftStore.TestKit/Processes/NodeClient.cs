@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
 
@@ -71,7 +72,7 @@ public sealed class NodeClient : IDisposable
             using HttpResponseMessage response = await _http.SendAsync(request);
             return ((int)response.StatusCode, await response.Content.ReadAsStringAsync());
         }
-        catch (Exception e) when (e is HttpRequestException or TaskCanceledException)
+        catch (Exception e) when (e is HttpRequestException or SocketException or TaskCanceledException)
         {
             return (504, e.Message);
         }
@@ -85,7 +86,7 @@ public sealed class NodeClient : IDisposable
             using HttpResponseMessage response = await _http.GetAsync(path);
             return response.IsSuccessStatusCode ? JsonSerializer.Deserialize<JsonElement>(await response.Content.ReadAsByteArrayAsync()) : null;
         }
-        catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException or JsonException)
+        catch (Exception exception) when (exception is HttpRequestException or SocketException or OperationCanceledException or JsonException)
         {
             return null;
         }
@@ -145,7 +146,7 @@ public sealed class NodeClient : IDisposable
             // Nobody listens there: not a byte of the request was sent.
             return new NodeResponse(Outcome.NotApplied, 0, -1, 0, null, exception.Message);
         }
-        catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException or IOException)
+        catch (Exception exception) when (exception is HttpRequestException or SocketException or OperationCanceledException or IOException)
         {
             return new NodeResponse(Outcome.Unknown, 0, -1, 0, null, exception.Message);
         }

@@ -1,4 +1,5 @@
 using System.Net.Http.Headers;
+using System.Net.Sockets;
 using System.Security.Authentication;
 using RaftStore.Cluster.Tls;
 using RaftStore.Server.Connections;
@@ -108,9 +109,9 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
             return new Problem(ProblemType.Forbidden, $"{settings.Name} has no TLS connection to {address}: {failure.GetBaseException().Message.TrimEnd('.')}. "
                 + $"The --tls-cert of {name} must cover that host, and come from a CA in --peer-tls-ca.");
         }
-        catch (Exception failure) when (failure is HttpRequestException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception failure) when (failure is HttpRequestException or SocketException or OperationCanceledException or ObjectDisposedException)
         {
-            string reason = failure is HttpRequestException ? failure.GetBaseException().Message.TrimEnd('.') : "timeout";
+            string reason = failure is HttpRequestException or SocketException ? failure.GetBaseException().Message.TrimEnd('.') : "timeout";
             return Unreachable($"{settings.Name} cannot reach {name} at {address}: {reason}.") with { IsOutcomeUnknown = true };
         }
     }
