@@ -26,7 +26,7 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
         Assert.Equal((1L, true), (await NextAsync(stream) is var second ? second.WatchId : -9, second.Created));
 
         // One revision is one response for each watch, with all of its changes in the order of their keys.
-        await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest
+        TxnResponse written = await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest
         {
             Success =
             [
@@ -38,7 +38,7 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
 
         List<Event> all = both.Single(response => response.WatchId == 0).Events!;
         Assert.Equal([(EventType.Put, prefix + "b"), (EventType.Delete, prefix + "a")], all.Select(change => (change.Type, Text(change.Kv!.Key))));
-        Assert.Equal((first + 1, 0L, "1"), (all[1].Kv!.ModRevision, all[1].Kv!.CreateRevision, Text(all[1].PrevKv!.Value)));
+        Assert.Equal((written.Header!.Revision, 0L, "1"), (all[1].Kv!.ModRevision, all[1].Kv!.CreateRevision, Text(all[1].PrevKv!.Value)));
         Assert.Equal("2", Text(Assert.Single(both.Single(response => response.WatchId == 1).Events!).Kv!.Value));
 
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = 1 } });
