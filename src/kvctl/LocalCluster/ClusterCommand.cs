@@ -12,6 +12,9 @@ internal sealed class ClusterException(string message, int code = 1) : Exception
 {
     /// <summary>The exit code: 2 if the command was refused before it did anything, else 1.</summary>
     public int Code => code;
+
+    /// <summary>The command was refused before it did anything.</summary>
+    public static ClusterException Usage(string message) => new(message, ExitCode.Usage);
 }
 
 /// <summary><c>kvctl cluster</c>: runs a cluster on this machine. <c>scripts/cluster.sh</c> builds the programs and then calls this command.</summary>
@@ -65,10 +68,10 @@ internal static class ClusterCommand
             NodeVerb("isolate", "Cuts a node off from all others.", (cluster, number) => cluster.ChaosAsync("isolate", $"n{number}")),
             Verb(new("heal", "Ends all partitions and other faults."), (cluster, _) => cluster.ChaosAsync("heal")),
             Verb(new("add", "Adds a node, which becomes a voter once it has caught up.") { readReplica },
-                (cluster, parsed) => cluster.AddAsync(parsed.GetValue(readReplica))),
-            NodeVerb("remove", "Removes a node from the cluster, and deletes its data.", (cluster, number) => cluster.RemoveAsync(number)),
+                (cluster, parsed) => cluster.Membership.AddAsync(parsed.GetValue(readReplica))),
+            NodeVerb("remove", "Removes a node from the cluster, and deletes its data.", (cluster, number) => cluster.Membership.RemoveAsync(number)),
             NodeVerb("replace", "Replaces a node with an empty one. The old data is deleted once the new node is a voter.",
-                (cluster, number) => cluster.ReplaceAsync(number)),
+                (cluster, number) => cluster.Membership.ReplaceAsync(number)),
             Verb(new("logs", "Shows the end of a node's log.") { node, follow },
                 async (cluster, parsed) => await cluster.LogsAsync(await cluster.ResolveAsync(parsed.GetValue(node)), parsed.GetValue(follow))),
             Verb(new("wipe", "Stops every node, and deletes the cluster's data and logs."), (cluster, _) => cluster.WipeAsync()),
@@ -83,13 +86,14 @@ internal static class ClusterCommand
         int signalCode = InterruptedCode;
         using var terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => signalCode = TerminatedCode);
         CommandIo io = ((KvctlRootCommand)parsed.RootCommandResult.Command).Io;
-        var cluster = new ClusterManager(io, kvctl, cancellationToken);
+        var context = new ClusterContext(io, kvctl, cancellationToken);
+        var cluster = new ClusterManager(context, new NodeSupervisor(context));
         try
         {
             if (parsed.Tokens.FirstOrDefault(token => token is { Type: TokenType.Option, Value: not ("--tls" or "--zones" or "-f" or "--read-replica") })
                 is { } option)
             {
-                throw new ClusterException($"{option.Value} does not apply to a local cluster; see kvctl cluster --help.", ExitCode.Usage);
+                throw ClusterException.Usage($"{option.Value} does not apply to a local cluster; see kvctl cluster --help.");
             }
 
             await run(cluster, parsed);

@@ -16,6 +16,7 @@ namespace RaftStore.Kvctl.LocalCluster;
 internal sealed partial class ClusterDirectory(string root)
 {
     public const int DefaultBasePort = 7400;
+    public const int MaxNodes = 9;
 
     /// <summary>How many bytes to read from the end of a log file: enough for the 200 lines that <c>kvctl cluster logs</c> shows.</summary>
     private const int MaxTailBytes = 1 << 20;

@@ -1,0 +1,147 @@
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.LocalCluster;
+
+/// <summary>What the commands of <c>kvctl cluster</c> share: the cluster's directory, the console, and a way to run other kvctl commands.</summary>
+internal sealed class ClusterContext
+{
+    /// <summary><c>kvctl check</c> sets this variable to the target node's address, so that a fault never hits another cluster's node with the same
+    /// name.</summary>
+    public const string NodeAddressVariable = "RAFTSTORE_NODE_ADDRESS";
+
+    private readonly KvctlRunner _kvctl;
+
+    public ClusterContext(CommandIo io, KvctlRunner kvctl, CancellationToken cancellationToken)
+    {
+        (Io, _kvctl, Cancellation) = (io, kvctl, cancellationToken);
+
+        // The wrappers in scripts/ set KVCTL_CHECKOUT.
+        string? checkout = Variable("KVCTL_CHECKOUT"), directory = Variable("DATA_DIR");
+        Cluster = new ClusterDirectory(Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory ?? Path.Combine(checkout ?? "", ".cluster"))));
+        (KvctlName, CommandName) = checkout is null ? ("kvctl", "kvctl cluster") : ("scripts/kvctl", "scripts/cluster.sh");
+        Self = directory is null ? CommandName : $"DATA_DIR={directory} {CommandName}";
+    }
+
+    public CommandIo Io { get; }
+
+    public CancellationToken Cancellation { get; }
+
+    public ClusterDirectory Cluster { get; }
+
+    /// <summary>How the user invokes kvctl, for hints.</summary>
+    public string KvctlName { get; }
+
+    /// <summary>How the user invokes <c>kvctl cluster</c>, for hints.</summary>
+    public string CommandName { get; }
+
+    /// <summary><see cref="CommandName"/> for this cluster: with <c>DATA_DIR</c>, if that is set.</summary>
+    public string Self { get; }
+
+    public string OtherPorts => $"BASE_PORT={Cluster.BasePort + 200}";
+
+    public string? Variable(string name) => Io.Environment(name) is { Length: > 0 } value ? value : null;
+
+    public string[] TimeoutOr(string byDefault) => ["--timeout", Variable("KVCTL_TIMEOUT") ?? byDefault];
+
+    public void Print(string line) => Io.Output.Write(Encoding.UTF8.GetBytes(line + "\n"));
+
+    public void Say(string line) => Io.Error.WriteLine(line);
+
+    public void Load()
+    {
+        if (!TryLoad())
+        {
+            throw ClusterException.Usage($"There is no cluster in {Cluster.Root}"
+                + (Variable(NodeAddressVariable) is null ? $"; start one with: {Self} up" : ": set DATA_DIR to its cluster's directory."));
+        }
+    }
+
+    /// <param name="discardLeftover">Whether to delete the files left by a failed attempt to create the cluster, if that attempt used a different base
+    /// port.</param>
+    public bool TryLoad(bool discardLeftover = false)
+    {
+        if (!Cluster.TryLoad())
+        {
+            return false;
+        }
+
+        if (Variable("BASE_PORT") is { } port && port != $"{Cluster.BasePort}")
+        {
+            if (discardLeftover && Cluster.IsLeftover)
+            {
+                Cluster.DeleteFiles();
+                return false;
+            }
+
+            throw ClusterException.Usage($"""
+                {Cluster.Root} holds a cluster on base port {Cluster.BasePort}.
+                To use it, leave out BASE_PORT. To start a second one, set DATA_DIR too.
+                To delete it and its data:  {Self} wipe
+                """);
+        }
+
+        // Detect nodes that were removed with 'kvctl member remove'. On this machine, only a line in the node's log shows that the node was removed.
+        foreach (int node in Cluster.Nodes.Where(node =>
+            Cluster.Find(node) is null && Cluster.Tail(node, 5).Contains("was removed from its cluster", StringComparison.Ordinal)))
+        {
+            Cluster.Mark(node, "removed");
+            Say($"n{node} was removed from the cluster, so it stays out.");
+        }
+
+        return true;
+    }
+
+    /// <summary>Fails if no node is running. If this cluster is stopped, another cluster may be using its ports and would receive the requests.</summary>
+    public void RequireRunning()
+    {
+        if (Cluster.Nodes.All(node => Cluster.Find(node) is null))
+        {
+            throw new ClusterException($"No node of this cluster runs; start them with: {Self} up");
+        }
+    }
+
+    /// <summary>The entries of <c>kvctl member list</c>; empty if that command fails.</summary>
+    public async Task<JsonElement[]> ListMembersAsync() => await QueryAsync(["member", "list", "-o", "json"], TextWriter.Null) is { } json
+        ? [.. JsonElement.Parse(json).GetProperty("members").EnumerateArray()] : [];
+
+    /// <summary>Runs another kvctl command as the last step, and propagates its exit code.</summary>
+    public async Task ForwardAsync(params string[] args)
+    {
+        if (await KvctlAsync(args) is not ExitCode.Ok and var code)
+        {
+            throw new ClusterException("", code);
+        }
+    }
+
+    /// <summary>Returns the output of a kvctl command; null if it failed.</summary>
+    public async Task<string?> QueryAsync(string[] args, TextWriter? error = null)
+    {
+        using var output = new MemoryStream();
+        return await KvctlAsync(args, output, error) == ExitCode.Ok ? Encoding.UTF8.GetString(output.ToArray()) : null;
+    }
+
+    /// <summary>Runs a kvctl command against this cluster, and returns its exit code.</summary>
+    public async Task<int> KvctlAsync(string[] args, Stream? output = null, TextWriter? error = null)
+    {
+        RequireRunning();
+        int code = await _kvctl(args, NestedIo(output, error ?? Io.Error), Cancellation);
+        Cancellation.ThrowIfCancellationRequested();
+        return code;
+    }
+
+    /// <summary>Runs a kvctl command that needs no running node, and returns its exit code. Only its errors are shown.</summary>
+    public Task<int> KvctlOfflineAsync(string[] args) => _kvctl(args, NestedIo(Stream.Null, Io.Error), Cancellation);
+
+    private CommandIo NestedIo(Stream? output, TextWriter error) => Io with
+    {
+        Output = output ?? Io.Output,
+        Error = error,
+        IsOutputTerminal = output is null && Io.IsOutputTerminal,
+        Environment = name => name switch
+        {
+            "KVCTL_ENDPOINTS" => Cluster.Endpoints,
+            "KVCTL_CACERT" => Cluster.CaFile ?? Io.Environment(name),
+            _ => Io.Environment(name),
+        },
+    };
+}

@@ -1,0 +1,194 @@
+using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
+using RaftStore.Kvctl.Sessions;
+
+namespace RaftStore.Kvctl.LocalCluster;
+
+/// <summary>Starts, stops and probes the processes of a local cluster.</summary>
+internal sealed class NodeSupervisor(ClusterContext context)
+{
+    public static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+    public static readonly TimeSpan KillTimeout = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(20);
+    public static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(15);
+
+    private readonly ClusterDirectory _cluster = context.Cluster;
+    private readonly List<int> _started = [];
+
+    /// <summary>The nodes that this command has started so far.</summary>
+    public IReadOnlyList<int> Started => _started;
+
+    /// <summary>Fails if another program listens on a port of a stopped node. Without this check, kvctl could mistake another program for the node.</summary>
+    public async Task RequireFreePortsAsync(params int[] nodes)
+    {
+        foreach (int port in nodes.Where(node => _cluster.Find(node) is null).SelectMany(node => new[] { _cluster.ClientPort(node), _cluster.PeerPort(node) }))
+        {
+            try
+            {
+                using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+                await probe.ConnectAsync(IPAddress.Loopback, port, context.Cancellation);
+            }
+            catch (SocketException)
+            {
+                continue;
+            }
+
+            throw new ClusterException($"Port {port} is in use, perhaps by another cluster"
+                + (_cluster.IsBootstrapped ? ": stop that first." : $". Choose others:\n  {context.OtherPorts} {context.Self} up"));
+        }
+    }
+
+    /// <summary>Starts a stopped node, or resumes a paused one.</summary>
+    public void Launch(int node)
+    {
+        context.Cancellation.ThrowIfCancellationRequested();
+        if (_cluster.Find(node) is { } process)
+        {
+            process.Resume();
+            return;
+        }
+
+        // An initial member must not restart without its data. If all members restarted without data, they would bootstrap an empty cluster that looks like the
+        // old one.
+        if (node <= _cluster.InitialSize && _cluster.IsBootstrapped && !File.Exists(_cluster.RunFile(node, "joins")) && !Directory.Exists(_cluster.Data(node)))
+        {
+            throw new ClusterException(
+                $"n{node} has lost its data, including its votes, so it must not restart. Replace it:  {context.Self} replace {node}");
+        }
+
+        // The server refuses unknown RAFTSTORE_ variables.
+        Environment.SetEnvironmentVariable(ClusterContext.NodeAddressVariable, null);
+        if (!_cluster.TryStart(node, FindServer()))
+        {
+            throw new ClusterException($"n{node} ended at once; see {_cluster.Log(node)}");
+        }
+
+        _started.Add(node);
+    }
+
+    public Task StopNodesAsync(int[] nodes)
+    {
+        Array.ForEach(nodes, node => _cluster.Find(node)?.Terminate());
+        return WaitForExitAsync(StopTimeout, nodes);
+    }
+
+    /// <summary>Waits until the nodes have exited, and kills any node that still runs after the timeout. Ctrl-C does not interrupt this method.</summary>
+    public async Task WaitForExitAsync(TimeSpan timeout, params int[] nodes)
+    {
+        var waited = Stopwatch.StartNew();
+        foreach (int node in nodes)
+        {
+            for (bool isKilled = false; _cluster.Find(node) is { } process; await Task.Delay(PollInterval, CancellationToken.None))
+            {
+                if (!isKilled && waited.Elapsed >= timeout)
+                {
+                    context.Say($"n{node} did not end within {timeout.TotalSeconds} s: killing it.");
+                    process.Kill();
+                    isKilled = true;
+                }
+            }
+
+            ClusterDirectory.Delete(_cluster.RunFile(node, "pid"));
+        }
+    }
+
+    public async Task WaitUntilReadyAsync(params int[] nodes)
+    {
+        using HttpClient http = CreateHttpClient();
+        for (var waited = Stopwatch.StartNew(); ; await Task.Delay(2 * PollInterval, context.Cancellation))
+        {
+            List<string> waiting = [];
+            foreach (int node in nodes)
+            {
+                if (_cluster.Find(node) is null)
+                {
+                    string tail = _cluster.Tail(node, 5);
+                    bool isPortTaken = !_cluster.IsBootstrapped && tail.Contains("in use", StringComparison.OrdinalIgnoreCase);
+                    throw new ClusterException($"{tail}n{node} did not start; its last lines are above, the rest is in {_cluster.Log(node)}"
+                        + (isPortTaken ? $"\nIf another program has the port, choose others: {context.OtherPorts} {context.Self} up" : ""));
+                }
+
+                using HttpResponseMessage? response = await ProbeAsync(http, node, "/readyz");
+                if (response?.StatusCode != HttpStatusCode.OK)
+                {
+                    waiting.Add($"n{node}");
+                }
+            }
+
+            if (waiting.Count == 0)
+            {
+                return;
+            }
+
+            if (waited.Elapsed >= ReadyTimeout)
+            {
+                throw new ClusterException(
+                    $"Not ready after {ReadyTimeout.TotalSeconds} s: {string.Join(' ', waiting)}. Their logs are in {_cluster.Root}/logs/.");
+            }
+        }
+    }
+
+    /// <summary>Returns the running node that leads. Waits for an election if a majority of the voters runs.</summary>
+    /// <remarks>For a while, followers still report a dead leader, and an isolated leader still reports itself. So the node must confirm a read.</remarks>
+    public async Task<int?> FindLeaderAsync()
+    {
+        using HttpClient http = CreateHttpClient();
+        for (var waited = Stopwatch.StartNew(); ; await Task.Delay(PollInterval, context.Cancellation))
+        {
+            int[] running = [.. _cluster.Voters.Where(node => _cluster.Find(node) is { IsPaused: false })];
+            foreach (int node in running)
+            {
+                using HttpResponseMessage? response = await ProbeAsync(http, node, "/readyz/linearizable_read");
+                if (response is { IsSuccessStatusCode: true } && response.Headers.TryGetValues("RaftStore-Leader", out var names)
+                    && names.First() == $"n{node}")
+                {
+                    return node;
+                }
+            }
+
+            if (2 * running.Length <= _cluster.Voters.Length || waited.Elapsed >= LeaderTimeout)
+            {
+                return null;
+            }
+        }
+    }
+
+    /// <summary>Returns the command that runs the server. kvctl also looks for the server in the directory where the build scripts put it.</summary>
+    private string[] FindServer()
+    {
+        string name = OperatingSystem.IsWindows() ? "raftstore.exe" : "raftstore";
+        string[] candidates = context.Variable("RAFTSTORE") is { } given ? [given] :
+        [
+            Path.Combine(AppContext.BaseDirectory, name), Path.Combine(AppContext.BaseDirectory, "..", "raftstore", "raftstore.dll"),
+            .. (context.Variable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
+                .Select(directory => Path.Combine(directory, name)),
+        ];
+        string server = Path.GetFullPath(candidates.FirstOrDefault(File.Exists)
+            ?? throw ClusterException.Usage($"The server {context.Variable("RAFTSTORE") ?? name} was not found: set RAFTSTORE to its path."));
+        return server.EndsWith(".dll", StringComparison.Ordinal) ? ["dotnet", server] : [server];
+    }
+
+    private HttpClient CreateHttpClient()
+    {
+        var handler = new SocketsHttpHandler { UseProxy = false, SslOptions = TlsFiles.Read(("the CA", "", ""), _cluster.CaFile, null, null) ?? new() };
+        return new HttpClient(handler) { Timeout = ProbeTimeout };
+    }
+
+    /// <summary>Sends a GET to a node. Returns null if no response comes in time.</summary>
+    private async Task<HttpResponseMessage?> ProbeAsync(HttpClient http, int node, string path)
+    {
+        try
+        {
+            return await http.GetAsync(_cluster.ClientUrl(node) + path, context.Cancellation);
+        }
+        catch (Exception e) when (e is HttpRequestException or SocketException or OperationCanceledException)
+        {
+            // Only the token tells Ctrl-C from a timeout. HttpClient (.NET 10) omits the inner TimeoutException if the connection fails at the same time.
+            context.Cancellation.ThrowIfCancellationRequested();
+            return null;
+        }
+    }
+}
