@@ -13,8 +13,7 @@ public sealed class MirrorTests
         using TestCluster to = await TestCluster.StartAsync(1);
         using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress));
         using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
-        using ServerProcess mirror = ServerProcess.StartProgram([ServerProgram.DotnetPath, ServerProgram.KvctlPath,
-            "mirror", "--from", from.Nodes[0].ClientAddress, "--endpoints", to.Nodes[0].ClientAddress, "--prefix", "p/"]);
+        using ServerProcess mirror = StartMirror(from, to);
         await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
 
         // 4 MiB leave no room for the checkpoint under the usual limit.
@@ -43,8 +42,50 @@ public sealed class MirrorTests
         using ServerProcess forced = Start("promote", "--force");
         Assert.Equal(0, await forced.ExitCodeAsync());
 
-        ServerProcess Start(params string[] arguments) => ServerProcess.StartProgram(
-            [ServerProgram.DotnetPath, ServerProgram.KvctlPath, "mirror", .. arguments, "--endpoints", to.Nodes[0].ClientAddress, "--prefix", "typo/"]);
+        ServerProcess Start(params string[] arguments) => StartKvctl(to, ["mirror", .. arguments, "--prefix", "typo/"]);
+    }
+
+    [Fact]
+    public async Task Promote_ResumedAfterAWriteToTheSource_IsRefusedUntilTheKeysAreEqual()
+    {
+        using TestCluster from = await TestCluster.StartAsync(1), to = await TestCluster.StartAsync(1);
+        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Nodes[0].ClientAddress));
+        await source.PutAsync("p/a", "1");
+        using ServerProcess mirror = StartMirror(from, to);
+        await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
+        mirror.Signal(Signals.Terminate);
+        await mirror.ExitCodeAsync();
+
+        // An interrupted promotion leaves this state.
+        string checkpoint = Text((await target.ListAsync("__mirror/")).Kvs![0].Value);
+        await target.PutAsync("__mirror/p/", checkpoint.Replace("following", "promoting", StringComparison.OrdinalIgnoreCase));
+        await source.PutAsync("p/late", "1");
+        using ServerProcess refused = StartMirror(from, to, "promote");
+        Assert.Equal(6, await refused.ExitCodeAsync());
+        Assert.Contains("'p/late': only the source has it", refused.Output, StringComparison.Ordinal);
+
+        await target.PutAsync("p/late", "1");
+        using ServerProcess accepted = StartMirror(from, to, "promote");
+        Assert.Equal(0, await accepted.ExitCodeAsync());
+    }
+
+    [Fact]
+    public async Task Mirror_ForeignWriteWhileTheCheckpointCannotGrow_StopsAndNamesTheKey()
+    {
+        using TestCluster from = await TestCluster.StartAsync(1), to = await TestCluster.StartAsync(1);
+        using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
+        using ServerProcess mirror = StartMirror(from, to);
+        await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
+
+        // This leaves room for the key and a few more digits, but not for an error message.
+        int limit = (await target.ListAsync("__mirror/")).Kvs![0].Value.Length + 50;
+        using ServerProcess quota = StartKvctl(to, "quota", "set", "", $"{limit}");
+        Assert.Equal(0, await quota.ExitCodeAsync());
+        await target.PutAsync("p/x", "1");
+
+        Assert.Equal(3, await mirror.ExitCodeAsync());
+        Assert.Contains("cannot record", mirror.Output, StringComparison.Ordinal);
+        Assert.Contains("somebody else changed 'p/x'", mirror.Output, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -60,6 +101,12 @@ public sealed class MirrorTests
 
         Assert.Equal(StatusCode.InvalidArgument, (await client.RefusalAsync(EtcdMethods.Txn, request)).Code);
     }
+
+    private static ServerProcess StartKvctl(TestCluster cluster, params string[] arguments) =>
+        ServerProcess.StartProgram([ServerProgram.DotnetPath, ServerProgram.KvctlPath, .. arguments, "--endpoints", cluster.Nodes[0].ClientAddress]);
+
+    private static ServerProcess StartMirror(TestCluster from, TestCluster to, params string[] arguments) =>
+        StartKvctl(to, ["mirror", .. arguments, "--from", from.Nodes[0].ClientAddress, "--prefix", "p/"]);
 
     private static TxnRequest FourPuts(int valueBytes) => new()
     {

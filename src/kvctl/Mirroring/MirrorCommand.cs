@@ -178,13 +178,16 @@ internal sealed class MirrorCommand
         return Handle(command, async (session, source, destination, cancellationToken) =>
         {
             MirrorCheckpoint checkpoint = (await MirrorCutover.RequireAsync(destination, cancellationToken)).Checkpoint;
-            if (source is not null && !checkpoint.IsPromoted)
+            if (source is not null && checkpoint.State != MirrorState.Promoted)
             {
                 TimeSpan timeout = Durations.Parse(wait.Name, session.Parsed.GetValue(wait)!);
                 if (await MirrorCutover.CompareIdleAsync(source, destination, timeout, cancellationToken) is { Different: > 0 and var different } result)
                 {
                     result.Examples.ForEach(session.Note);
-                    throw new MirrorException($"nothing was promoted: the clusters differ in {TextFormat.Count(different, "key")}", ExitCode.CheckFailed);
+                    string advice = !checkpoint.IsPromoted ? "" : ". An earlier attempt has fenced the mirror. To copy the source again, run "
+                        + "kvctl mirror reset and start the mirror. To keep the destination's keys, promote without --from";
+                    throw new MirrorException(
+                        $"nothing was promoted: the clusters differ in {TextFormat.Count(different, "key")}{advice}", ExitCode.CheckFailed);
                 }
             }
 
@@ -197,6 +200,7 @@ internal sealed class MirrorCommand
             {
                 bool isIncomplete = checkpoint.State is MirrorState.Reset or MirrorState.Copying;
                 checkpoint = await MirrorCutover.FenceAsync(destination, session.Parsed.GetValue(force), cancellationToken);
+                session.Note("the mirror is fenced. If a later step fails, keep the writers stopped and run this command again");
                 if (source is null)
                 {
                     session.Note(isIncomplete ? "the copy was incomplete, so any key may be missing or outdated"
@@ -250,7 +254,8 @@ internal sealed class MirrorCommand
             if (await FirstKeyAsync(destination, cancellationToken) is { } item)
             {
                 session.Note($"the next mirror replaces or deletes all keys with this prefix in {destination.Store.Name}, such as "
-                    + $"'{TerminalEscaper.Line(item.Key.Span)}'. To undo this, repeat the command with 'promote --force --keep-revision' for 'reset'");
+                    + $"'{TerminalEscaper.Line(item.Key.Span)}'. To keep a standby, start its mirror again. "
+                    + "If these keys are not a copy, undo this: repeat the command with 'promote --force --keep-revision' for 'reset'");
             }
 
             Print(session, new MirrorStatus(destination.Prefix, reset, NowMs));

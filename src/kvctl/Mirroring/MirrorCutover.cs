@@ -100,7 +100,13 @@ internal static class MirrorCutover
     {
         long after = (await source.ProbeAsync(cancellationToken)).Revision;
         await using IRevisionFeed changes = source.Watch(after, maxBytes: 0);
-        await CatchUpAsync(source, destination, timeout, cancellationToken);
+
+        // After an interrupted promotion, the mirror is fenced and cannot catch up.
+        if (!(await RequireAsync(destination, cancellationToken)).Checkpoint.IsPromoted)
+        {
+            await CatchUpAsync(source, destination, timeout, cancellationToken);
+        }
+
         MirrorComparison result = await CompareAsync(source, destination, isIdle: true, cancellationToken);
         await Task.Delay(QuietTime, cancellationToken);
         long current = (await source.ProbeAsync(cancellationToken)).Revision;

@@ -571,7 +571,16 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
     private async Task<MirrorException> StopAtAsync(ReadOnlyMemory<byte> key, string detail, CancellationToken cancellationToken)
     {
         string write = $"somebody else changed '{TerminalEscaper.Line(key.Span)}' in the destination, {detail}";
-        _checkpoint = await destination.CommitAsync(_checkpoint with { ForeignWrite = write }, [], cancellationToken);
+        try
+        {
+            _checkpoint = await destination.CommitAsync(_checkpoint with { ForeignWrite = write }, [], cancellationToken);
+        }
+        catch (EtcdException e) when (e.Code == StatusCode.ResourceExhausted)
+        {
+            // A full destination refuses the longer checkpoint. Retrying would hide the foreign write.
+            options.Note($"the checkpoint cannot record this error, so kvctl mirror status shows only a growing lag: {e.Message}");
+        }
+
         return new MirrorException($"{write}. {ChooseASide}");
     }
 
