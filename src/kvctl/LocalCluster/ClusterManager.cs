@@ -24,6 +24,10 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         {
             Plan(wanted ?? 3);
         }
+        else if (useTls && _cluster.CaFile is null)
+        {
+            throw ClusterException.Usage($"{_cluster.Root} holds a cluster without TLS. To delete it and its data:  {context.Self} wipe");
+        }
         else if (_cluster.Voters.Length > wanted)
         {
             throw ClusterException.Usage($"""
@@ -34,14 +38,20 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
                 """);
         }
 
-        await supervisor.RequireFreePortsAsync(_cluster.Nodes);
+        if (_cluster.Nodes.Any(node => _cluster.Find(node) is null))
+        {
+            await supervisor.RequireStartableAsync(_cluster.Nodes);
+        }
+
         if (isNew)
         {
             await CreateAsync(useTls, zones);
         }
 
         _isStarting = true;
-        Array.ForEach(_cluster.Nodes, supervisor.Launch);
+
+        // A node that has lost its data is refused. It goes last, because the others must run to replace it.
+        Array.ForEach([.. _cluster.Nodes.OrderBy(node => !Directory.Exists(_cluster.Data(node)))], supervisor.Launch);
         await supervisor.WaitUntilReadyAsync(_cluster.Nodes);
         _cluster.MarkBootstrapped();
         while (_cluster.Voters.Length < wanted)
@@ -181,7 +191,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
             return;
         }
 
-        await supervisor.RequireFreePortsAsync(node);
+        await supervisor.RequireStartableAsync(node);
         supervisor.Launch(node);
         context.Print($"n{node} was started.");
     }

@@ -34,7 +34,7 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
 
     public async Task ReplaceAsync(int node)
     {
-        await supervisor.RequireFreePortsAsync(node);
+        await supervisor.RequireStartableAsync(node);
         await CreateJoinTokenAsync(node);
         string oldData = _cluster.Data(node) + ".replaced";
 
@@ -67,7 +67,7 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
     {
         int node = _cluster.Size < ClusterDirectory.MaxNodes ? _cluster.Size + 1
             : throw ClusterException.Usage($"Nodes are numbered from 1 to {ClusterDirectory.MaxNodes}, and all numbers have been used.");
-        await supervisor.RequireFreePortsAsync(node);
+        await supervisor.RequireStartableAsync(node);
         await CreateJoinTokenAsync(node);
         if (isReadReplica)
         {

@@ -21,9 +21,11 @@ internal sealed class NodeSupervisor(ClusterContext context)
     /// <summary>The nodes that this command has started so far.</summary>
     public IReadOnlyList<int> Started => _started;
 
-    /// <summary>Fails if another program listens on a port of a stopped node. Without this check, kvctl could mistake another program for the node.</summary>
-    public async Task RequireFreePortsAsync(params int[] nodes)
+    /// <summary>Fails if the server program is missing, or if another program listens on a port of a stopped node, because kvctl could mistake that
+    /// program for the node. Call this before changing anything.</summary>
+    public async Task RequireStartableAsync(params int[] nodes)
     {
+        FindServer();
         foreach (int port in nodes.Where(node => _cluster.Find(node) is null).SelectMany(node => new[] { _cluster.ClientPort(node), _cluster.PeerPort(node) }))
         {
             try
