@@ -17,12 +17,12 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         Requires.NetworkNamespaces();
         await ExpectAsync(0, "up");
         await ExpectAsync(0, "kvctl", "put", "greeting", "hello");
-        string leader = LeaderIn(await ExpectAsync(0, "kvctl", "status", "-o", "json"));
+        string leader = LeaderIn(await ReadStatusAsync("kvctl", "status", "-o", "json"));
 
         await ExpectAsync(0, "isolate", leader);
         await UntilAsync(async () => await RunAsync("kvctl", "put", "greeting", "cut") is { Code: 0 }, "the others continue");
-        Assert.NotEqual(leader, LeaderIn(await ExpectAsync(0, "kvctl", "status", "-o", "json")));
-        Assert.Contains("drop", await ExpectAsync(0, "status"), StringComparison.Ordinal);
+        Assert.NotEqual(leader, LeaderIn(await ReadStatusAsync("kvctl", "status", "-o", "json")));
+        Assert.Contains("drop", await ReadStatusAsync("status"), StringComparison.Ordinal);
         await ExpectAsync(0, "heal");
 
         await ExpectAsync(0, "oneway", "1", "2");
@@ -48,14 +48,14 @@ public sealed class NetnsScriptTests : IAsyncLifetime
 
         await ExpectAsync(0, "loss", "90");
         await ExpectAsync(0, "loss", "10");
-        string status = await ExpectAsync(0, "status");
+        string status = await ReadStatusAsync("status");
         Assert.Contains("< 10 drop", status, StringComparison.Ordinal);
         Assert.DoesNotContain("< 90 drop", status, StringComparison.Ordinal);
         await UntilAsync(async () => await RunAsync("kvctl", "put", "greeting", "lossy") is { Code: 0 }, "writes continue although one packet in ten is lost");
         await ExpectAsync(0, "heal");
 
         // A frozen node accepts connections but never responds, and a write without a response is not repeated, so ask another node.
-        string leader = LeaderIn(await ExpectAsync(0, "kvctl", "status", "-o", "json"));
+        string leader = LeaderIn(await ReadStatusAsync("kvctl", "status", "-o", "json"));
         string other = leader == "n1" ? "http://10.213.0.2:7400" : "http://10.213.0.1:7400";
         await ExpectAsync(0, "pause", leader);
         await UntilAsync(async () => await RunAsync("kvctl", "--endpoints", other, "put", "greeting", "paused") is { Code: 0 },
@@ -118,6 +118,14 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         }
 
         Assert.Fail($"Not in 30 attempts: {expectation}");
+    }
+
+    /// <summary>Retries, because a status command fails during an election, or if the leader responds late.</summary>
+    private async Task<string> ReadStatusAsync(params string[] arguments)
+    {
+        (int Code, string Output) status = default;
+        await UntilAsync(async () => (status = await RunAsync(arguments)).Code == 0, "the status shows a leader");
+        return status.Output;
     }
 
     private async Task<string> ExpectAsync(int expected, params string[] arguments)

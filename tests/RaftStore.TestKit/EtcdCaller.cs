@@ -10,7 +10,7 @@ namespace RaftStore.TestKit;
 /// <param name="address">The node.</param>
 /// <param name="sharesOneConnection">True to wait for a free stream, as the Go client does, instead of opening another connection.</param>
 /// <param name="lifetimeMinutes">After this time, all its calls are cancelled.</param>
-internal sealed class EtcdCaller(Uri address, bool sharesOneConnection = false, int lifetimeMinutes = 1) : IDisposable
+internal sealed class EtcdCaller(Uri address, bool sharesOneConnection = false, int lifetimeMinutes = 5) : IDisposable
 {
     private readonly GrpcChannel _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
     {

@@ -96,6 +96,29 @@ public sealed class BrowserTests
     }
 
     [Fact]
+    public async Task Zones_VoterDownAndThenMoved_ShowWhichLossStopsWrites()
+    {
+        const string Survives = "a quorum remains", AtRisk = "writes stop while other voters are down";
+        using TestCluster cluster = new(3);
+        foreach ((TestNode node, char zone) in cluster.Nodes.Zip("abc"))
+        {
+            node.Start(["env", $"RAFTSTORE_ZONE={zone}"]);
+        }
+
+        await cluster.AllReadyAsync();
+        await using Browser browser = await Browser.OpenAsync(cluster.Nodes[0]);
+        ILocator ifLost = browser.Card("Zones").Locator("tbody td:last-child");
+        await Expect(ifLost).ToHaveTextAsync([Survives, Survives, Survives]);
+
+        cluster.Nodes[2].Kill();
+        await Expect(ifLost).ToHaveTextAsync([AtRisk, AtRisk, Survives]);
+        await browser.CheckLooksAsync("zones");
+
+        cluster.Nodes[2].Start(["env", "RAFTSTORE_ZONE=a"]);
+        await Expect(ifLost).ToHaveTextAsync(["writes stop", Survives]);
+    }
+
+    [Fact]
     public async Task Editor_ConcurrentWrite_ShowsTheConflictAndLosesNothing()
     {
         using TestCluster cluster = await TestCluster.StartAsync(1);
