@@ -14,7 +14,7 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions, Serv
     /// <returns>The rules versions before and after, or the error. The old and new versions are equal if no upgrade was needed.</returns>
     public async ValueTask<(RulesVersion Previous, RulesVersion Current, Problem? Problem)> FinalizeAsync(ServiceCallContext call)
     {
-        // CheckNewestAsync also waits for this node to catch up with the leader, so the members and the rules version are then up to date.
+        // The permission check waits until this node has caught up with the leader, so the state that is read below is current.
         long deadlineMs = Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
         if (await permissions.CheckNewestAsync(call, deadlineMs) is { } refused)
         {
