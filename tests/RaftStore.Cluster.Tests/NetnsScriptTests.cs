@@ -123,7 +123,7 @@ public sealed class NetnsScriptTests : IAsyncLifetime
     /// <summary>Retries, because a status command fails during an election, or if the leader responds late.</summary>
     private async Task<string> ReadStatusAsync(params string[] arguments)
     {
-        (int Code, string Output) status = default;
+        (int Code, string Output) status = (0, "");
         await UntilAsync(async () => (status = await RunAsync(arguments)).Code == 0, "the status shows a leader");
         return status.Output;
     }
