@@ -76,7 +76,7 @@ public sealed class ClusterCommandTests : IDisposable
 
     [Theory]
     [InlineData("up 4", "A cluster has 3 or 5 nodes, not '4'.")]
-    [InlineData("up --tls", "holds a cluster without TLS.")]
+    [InlineData("up --tls", "DATA_DIR holds a cluster without TLS.")]
     [InlineData("kill", "Which node?")]
     [InlineData("kill 4", "There is no node '4': this cluster has n1 to n3.")]
     [InlineData("wipe --endpoints 127.0.0.1:1", "--endpoints does not apply")]
@@ -85,7 +85,7 @@ public sealed class ClusterCommandTests : IDisposable
         Shell.Ran ran = await RunAsync(line);
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains(message, ran.Error, StringComparison.Ordinal);
+        Assert.StartsWith(message, ran.Error.Replace(_cluster.Root, "DATA_DIR", StringComparison.Ordinal), StringComparison.Ordinal);
     }
 
     public void Dispose()
