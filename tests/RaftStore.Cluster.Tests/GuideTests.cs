@@ -44,6 +44,7 @@ public sealed partial class GuideTests
         using Process bash = Process.Start(new ProcessStartInfo("bash", ["-c", "exec 2>&1\n" + script])
         {
             RedirectStandardOutput = true,
+            WorkingDirectory = cluster.Directory,
             Environment =
             {
                 ["KVCTL_ENDPOINTS"] = cluster.Nodes[0].ClientAddress.ToString(),

@@ -11,6 +11,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
     private readonly string _directory = Path.Combine(Path.GetTempPath(), $"raftstore-script-{Guid.NewGuid():n}");
     private readonly int _basePort = Ports.NextBase();
     private int? _usedPort;
+    private string? _server;
 
     // Defect: any node that responded on the port was mistaken for this cluster's, and "up" showed the other cluster's status as its own.
     [Theory]
@@ -70,6 +71,10 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         // This cluster has data now, so the script refuses another base port, and says what to do.
         (int thirdCode, string third) = await RunAsync(_basePort, "up");
         Assert.True(thirdCode == 2 && third.Contains("cluster.sh wipe", StringComparison.Ordinal), third);
+
+        // A stopped node has no faults to heal.
+        Assert.Equal(0, (await RunAsync(_usedPort.Value, "kill", "3")).Code);
+        Assert.Equal((0, "n1, n2: healed\n"), await RunAsync(_usedPort.Value, "heal"));
     }
 
     [Fact]
@@ -105,6 +110,29 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         string status = await File.ReadAllTextAsync($"/proc/{pid}/status");
         string mask = status.Split('\n').Single(line => line.StartsWith("SigIgn:", StringComparison.Ordinal))["SigIgn:".Length..];
         Assert.Equal(1, Convert.ToInt64(mask.Trim(), 16) & 1);
+    }
+
+    [Theory]
+    [InlineData("exit 1", true, 1, "n1.log")]
+    [InlineData("sleep 1; echo the log is damaged", true, 1, "n1.log")]
+    [InlineData("exit 1", false, 1, "n1 has lost its data")]
+    [InlineData(null, true, 2, "set RAFTSTORE")]
+    public async Task Start_NodeCannotRun_FailsAndSaysWhy(string? server, bool hasData, int expectedCode, string expected)
+    {
+        Directory.CreateDirectory(Path.Combine(_directory, "run"));
+        Directory.CreateDirectory(Path.Combine(_directory, hasData ? "n1" : "n2"));
+        await File.WriteAllTextAsync(Path.Combine(_directory, "cluster.conf"), $"3 {_basePort} 3\n");
+        await File.WriteAllTextAsync(Path.Combine(_directory, "run", "formed"), "");
+        _server = Path.Combine(_directory, "run", "server");
+        if (server is not null)
+        {
+            await File.WriteAllTextAsync(_server, $"#!/bin/sh\n{server}\n");
+            File.SetUnixFileMode(_server, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        }
+
+        (int code, string output) = await RunAsync(_basePort, "start", "1");
+
+        Assert.True(code == expectedCode && output.Contains(expected, StringComparison.Ordinal), $"{code}: {output}");
     }
 
     [Fact]
@@ -193,6 +221,8 @@ public sealed class ScriptFailureTests : IAsyncLifetime
                 ["DATA_DIR"] = directory ?? _directory,
                 ["BASE_PORT"] = basePort.ToString(CultureInfo.InvariantCulture),
                 ["RAFTSTORE_NODE_ADDRESS"] = nodeAddress,
+                ["RAFTSTORE"] = _server,
+                ["KVCTL_TIMEOUT"] = "2m",
             },
         };
         return Process.Start(start)!;

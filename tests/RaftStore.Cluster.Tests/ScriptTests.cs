@@ -126,6 +126,9 @@ public sealed class ScriptTests : IAsyncLifetime
             {
                 ["DATA_DIR"] = _directory,
                 ["KVCTL_TIMEOUT"] = "40s",
+
+                // A reader of the README gets the build that the scripts make.
+                ["RAFTSTORE"] = null,
                 ["RAFTSTORE_REQUEST_TIMEOUT"] = "14s",
 
                 // As kvctl check does. Defect: the restarted node refused to run with it.

@@ -77,6 +77,9 @@ public sealed class MirrorTests
         using ServerProcess mirror = StartMirror(from, to);
         await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
 
+        using ServerProcess recent = StartMirror(from, to, "status", "--max-lag", "1h");
+        Assert.Equal(0, await recent.ExitCodeAsync());
+
         // This leaves room for the key and a few more digits, but not for an error message.
         int limit = (await target.ListAsync("__mirror/")).Kvs![0].Value.Length + 50;
         using ServerProcess quota = StartKvctl(to, "quota", "set", "", $"{limit}");
@@ -86,6 +89,34 @@ public sealed class MirrorTests
         Assert.Equal(3, await mirror.ExitCodeAsync());
         Assert.Contains("cannot record", mirror.Output, StringComparison.Ordinal);
         Assert.Contains("somebody else changed 'p/x'", mirror.Output, StringComparison.Ordinal);
+        using ServerProcess status = StartMirror(from, to, "status"), restarted = StartMirror(from, to);
+        Assert.Equal((6, 3), (await status.ExitCodeAsync(), await restarted.ExitCodeAsync()));
+        Assert.StartsWith("diverged", status.Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Promote_FullStandbyWithALeasedKey_SaysWhatIsLeftAndFinishesLater()
+    {
+        using TestCluster from = await TestCluster.StartAsync(1), to = await TestCluster.StartAsync(1);
+        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Nodes[0].ClientAddress));
+        using ServerProcess put = StartKvctl(from, "put", "p/leased", "1", "--ttl", "1h");
+        Assert.Equal(0, await put.ExitCodeAsync());
+        await source.PutAsync("p/large", new string('v', 20_000));
+        using ServerProcess mirror = StartMirror(from, to);
+        await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
+        mirror.Signal(Signals.Terminate);
+        await mirror.ExitCodeAsync();
+        using ServerProcess late = StartMirror(from, to, "status", "--max-lag", "1ms"), quota = StartKvctl(to, "settings", "set", "quotaBytes=16384");
+        Assert.Equal((6, 0), (await late.ExitCodeAsync(), await quota.ExitCodeAsync()));
+
+        using ServerProcess refused = StartKvctl(to, "mirror", "promote", "--prefix", "p/");
+        Assert.Equal(3, await refused.ExitCodeAsync());
+        Assert.Contains("keys with a lease do not expire yet", refused.Output, StringComparison.Ordinal);
+
+        await target.PutAsync("p/large", "");
+        using ServerProcess finished = StartKvctl(to, "mirror", "promote", "--prefix", "p/");
+        Assert.Equal(0, await finished.ExitCodeAsync());
+        Assert.Contains("1 key had a lease", finished.Output, StringComparison.Ordinal);
     }
 
     [Fact]

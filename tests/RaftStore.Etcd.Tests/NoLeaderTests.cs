@@ -33,7 +33,7 @@ public sealed class NoLeaderTests
     {
         using TestCluster cluster = await TestCluster.StartAsync(2, "--request-timeout", "1m");
         (TestNode left, TestNode paused) = (cluster.Nodes[0], cluster.Nodes[1]);
-        using EtcdCaller etcd = new(new Uri(left.ClientAddress), lifetimeMinutes: 3);
+        using EtcdCaller etcd = new(new Uri(left.ClientAddress));
         paused.Pause();
         await cluster.HoldsAsync("it has no leader", async () => (await etcd.CallAsync(EtcdMethods.Status, new EmptyRequest())).Leader == 0);
 

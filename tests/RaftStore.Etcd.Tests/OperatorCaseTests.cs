@@ -15,7 +15,7 @@ public sealed class OperatorCaseTests
     {
         using TestCluster cluster = await TestCluster.StartAsync(3);
         TestNode node = await cluster.LeaderAsync();
-        using EtcdCaller etcd = new(new Uri(node.ClientAddress), lifetimeMinutes: 3);
+        using EtcdCaller etcd = new(new Uri(node.ClientAddress));
         int written = 0;
         bool isDone = false;
         Task writing = Task.WhenAll(Enumerable.Range(0, 4).Select(_ => cluster.HoldsAsync("the restart is over", async () =>

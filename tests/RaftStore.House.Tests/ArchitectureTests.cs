@@ -33,7 +33,7 @@ public sealed class ArchitectureTests
     {
         SourceProject project = SourceProject.All.Single(project => project.Name == name);
 
-        Assert.Contains(TypesOf(project.AssemblyName), type => FolderOf(type, project.RootNamespace) is not null);
+        Assert.Contains(TypesOf(project.AssemblyName), type => FolderOf(type, project.RootNamespace, depth: 1) is not null);
         Rule.AssertNone(Cycles(Product.Value, project.AssemblyName, project.RootNamespace));
     }
 
@@ -64,8 +64,9 @@ public sealed class ArchitectureTests
     [InlineData("Sample", "Sample.B", true)]
     [InlineData("Sample.A.Inner", "Sample.B", true)]
     [InlineData("Sample.Api.Http", "Sample.Api.Etcd", true)]
-    [InlineData("Sample.A", "Sample.A.Inner", false)]
-    [InlineData("Sample.Api.Http", "Sample.Api.Http.Keys", false)]
+    [InlineData("Sample.A", "Sample.A.Inner", true)]
+    [InlineData("Sample.Api.Http", "Sample.Api.Http.Keys", true)]
+    [InlineData("Sample.A", "Sample.A", false)]
     public void Cycles_TwoTypesThatUseEachOther_AreFoundAcrossFolders(string first, string second, bool isCycle)
     {
         Architecture sample = Compile($"namespace {first} {{ class X {{ {second}.Y y; }} }} namespace {second} {{ class Y {{ {first}.X x; }} }}");
@@ -107,18 +108,23 @@ public sealed class ArchitectureTests
         return types;
     }
 
-    /// <summary>The top folder of a type. The root of a project counts as a folder, and so does each folder in Api. Null for generated code.</summary>
-    private static string? FolderOf(IType type, string rootNamespace)
+    /// <summary>The folder of a type, at most this many levels deep. The root of a project counts as a folder. Null for generated code.</summary>
+    private static string? FolderOf(IType type, string rootNamespace, int depth)
     {
-        Match match = Regex.Match(type.Namespace.FullName, $@"^{Regex.Escape(rootNamespace)}(\.Api)?(\.\w+|$)");
+        Match match = Regex.Match(type.Namespace.FullName, $@"^{Regex.Escape(rootNamespace)}(\.\w+){{0,{depth}}}(?=\.|$)");
         return match.Success ? match.Value : type.FullName.Split('+')[0] == "Program" ? rootNamespace : null;
     }
 
-    private static IEnumerable<string> Cycles(Architecture architecture, string assembly, string rootNamespace)
+    /// <summary>Checks every depth: a cycle between two folders may run through different subfolders.</summary>
+    private static IEnumerable<string> Cycles(Architecture architecture, string assembly, string rootNamespace) =>
+        new[] { 1, 2, int.MaxValue }.SelectMany(depth => Cycles(architecture, assembly, rootNamespace, depth));
+
+    private static IEnumerable<string> Cycles(Architecture architecture, string assembly, string rootNamespace, int depth)
     {
         SliceRuleCreator folders = new();
         folders.SetSliceAssignment(new SliceAssignment(
-            type => type.Assembly.Name == assembly && FolderOf(type, rootNamespace) is { } folder ? SliceIdentifier.Of(folder) : SliceIdentifier.Ignore(),
+            type => type.Assembly.Name == assembly && FolderOf(type, rootNamespace, depth) is { } folder
+                ? SliceIdentifier.Of(folder) : SliceIdentifier.Ignore(),
             $"of {assembly}"));
         return new GivenSlices(folders).Should().BeFreeOfCycles().Evaluate(architecture).Where(result => !result.Passed).Select(result => result.Description);
     }

@@ -3,10 +3,6 @@ namespace RaftStore.Integration;
 /// <summary>Runs programs, ours and those on the <c>PATH</c>.</summary>
 internal static class Programs
 {
-    /// <summary>The command of the server: the build beside these tests, or the program in the variable <c>RAFTSTORE</c>.</summary>
-    public static string[] RaftStore { get; } =
-        Environment.GetEnvironmentVariable("RAFTSTORE") is { Length: > 0 } path ? [path] : [ServerProgram.DotnetPath, ServerProgram.DllPath];
-
     public static string[] Kvctl { get; } = [ServerProgram.DotnetPath, ServerProgram.KvctlPath];
 
     /// <summary>Runs a program to its end.</summary>

@@ -18,6 +18,9 @@ internal sealed record ProcessResult(int ExitCode, bool IsHanging, ulong Seed, I
     {
         ProcessStartInfo start = new("dotnet", words) { WorkingDirectory = directory, RedirectStandardOutput = true, RedirectStandardError = true };
         start.Environment["DOTNET_GCHeapHardLimit"] = maxHeapBytes;
+
+        // Most mutants are noticed within a few seeds, so optimizing all of the simulator would take longer than running it.
+        start.Environment["DOTNET_TieredCompilation"] = "1";
         start.Environment.Remove(Weaver.Variable);
         if (mutant is not null)
         {

@@ -1,6 +1,6 @@
 using System.Buffers;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands.Transactions;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 

@@ -24,6 +24,7 @@ internal sealed class MemoryMonitor : IDisposable
     private readonly ILogger _log;
     private readonly PeriodicThread _thread;
     private bool _isLow;
+    private long _warnedQuotaBytes;
     private long _nextCollectionMs;
 
     // Two sizes measured after the last forced garbage collection: the resident memory outside the store, and the live heap.
@@ -54,6 +55,7 @@ internal sealed class MemoryMonitor : IDisposable
     private void Check()
     {
         long storeBytes = _replica.StoreMemoryBytes;
+        WarnIfTooSmall();
         CollectIfDue(storeBytes);
         _liveHeapBytes = Math.Min(_liveHeapBytes, GC.GetTotalMemory(forceFullCollection: false));
         if (IsLow(_budget, _replica.View?.Limits, storeBytes, _liveHeapBytes, _isLow) != _isLow)
@@ -61,6 +63,18 @@ internal sealed class MemoryMonitor : IDisposable
             _isLow = !_isLow;
             _replica.ReportMemory(_isLow);
             Log(storeBytes + _liveHeapBytes);
+        }
+    }
+
+    /// <summary>Warns once for each quota that a read replica cannot hold. A voter lowers the quota instead.</summary>
+    private void WarnIfTooSmall()
+    {
+        NodeStatus status = _replica.Status;
+        if (_replica.View?.Limits.EffectiveQuotaBytes is { } quota && quota > _budget.QuotaBytes && quota != _warnedQuotaBytes
+            && status.AppliedConfiguration.IsReadReplica(status.Id))
+        {
+            _warnedQuotaBytes = quota;
+            NodeLog.ReadReplicaTooSmall(_log, _budget.QuotaBytes, quota);
         }
     }
 

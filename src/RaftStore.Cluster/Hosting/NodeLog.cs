@@ -136,9 +136,14 @@ internal static partial class NodeLog
     public static partial void CannotLeave(ILogger log, RaftStore.Node.AdminResult result);
 
     [LoggerMessage(2373, LogLevel.Error,
-        "Memory is nearly used up: {UsedBytes} of {LimitBytes} bytes (term {Term}, applied index {AppliedIndex}). The leader sends this read replica no "
-        + "entries while that lasts. Restart it with as much --max-memory as the voters have")]
+        "This read replica is short of memory: {UsedBytes} bytes of data are too many for a --max-memory of {LimitBytes} (term {Term}, applied index "
+        + "{AppliedIndex}). It receives no changes, and refuses requests. Restart it with as much --max-memory as the voters have")]
     public static partial void ReadReplicaMemoryLow(ILogger log, long usedBytes, long limitBytes, long term, long appliedIndex);
+
+    [LoggerMessage(2374, LogLevel.Warning,
+        "This read replica has memory for {LimitBytes} bytes of keys and history, but the cluster's quota is {QuotaBytes}. It stops serving if the store "
+        + "outgrows it. Give it as much --max-memory as the voters have, or lower the setting quotaBytes")]
+    public static partial void ReadReplicaTooSmall(ILogger log, long limitBytes, long quotaBytes);
 
     [LoggerMessage(2308, LogLevel.Information, "Transferring leadership before stopping: {Result} (member {Member})")]
     public static partial void TransferredLeadership(ILogger log, RaftStore.Node.AdminResult result, RaftStore.Raft.NodeId member);

@@ -1,5 +1,3 @@
-using RaftStore.Kv.Commands.Transactions;
-
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Every kind of command that this build supports.</summary>

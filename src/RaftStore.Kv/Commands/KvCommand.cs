@@ -1,5 +1,4 @@
 using RaftStore.Kv.Auth;
-using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Kv.Commands;
 

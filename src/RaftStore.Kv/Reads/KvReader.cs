@@ -1,5 +1,5 @@
 using System.Globalization;
-using RaftStore.Kv.Commands.Transactions;
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
 

@@ -1,5 +1,4 @@
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Reads;

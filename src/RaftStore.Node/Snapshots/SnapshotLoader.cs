@@ -12,7 +12,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
     private const long ReportBytes = 16 << 20;
 
     private LoadSnapshotJob? _job;
-    private SnapshotScan? _scan;
+    private IncrementalSnapshotReader? _reader;
     private long _reportedBytes;
 
     /// <summary>True while a state is being loaded.</summary>
@@ -29,7 +29,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
         SnapshotFile? latest = store.Latest;
         Invariant.Check(latest?.Metadata.LastIncluded == job.Metadata.LastIncluded,
             $"the snapshot of {job.Metadata.LastIncluded} is to be loaded, but the newest is that of {latest?.Metadata.LastIncluded}");
-        _scan = new SnapshotScan(store.OpenContent(latest!), new KvSnapshotLoader(), pieceBytes);
+        _reader = new IncrementalSnapshotReader(store.OpenContent(latest!), new KvSnapshotLoader(), pieceBytes);
         _job = job;
         _reportedBytes = 0;
     }
@@ -42,11 +42,11 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
         LoadSnapshotJob job = _job!;
         try
         {
-            if (_scan!.ReadNext())
+            if (_reader!.ReadNext())
             {
-                KvStore loaded = KvStore.FromSnapshot(_scan.Loader);
-                _scan.Close();
-                (_scan, _job) = (null, null);
+                KvStore loaded = KvStore.FromSnapshot(_reader.Loader);
+                _reader.Close();
+                (_reader, _job) = (null, null);
                 inputs.AddEvent(new SnapshotLoadedEvent(job.Metadata, loaded));
                 return;
             }
@@ -56,9 +56,9 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
             throw new DataDirectoryException(store.PathOf(store.Latest!), -1, exception.Message);
         }
 
-        if (_scan.DoneBytes - _reportedBytes >= ReportBytes)
+        if (_reader.DoneBytes - _reportedBytes >= ReportBytes)
         {
-            _reportedBytes = _scan.DoneBytes;
+            _reportedBytes = _reader.DoneBytes;
             inputs.AddEvent(new LoadProgressEvent(job.Metadata.LastIncluded, _reportedBytes));
         }
     }

@@ -10,7 +10,7 @@ namespace RaftStore.Node.Snapshots;
 internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
     private InstallSnapshot? _checked;
-    private SnapshotScan? _scan;
+    private IncrementalSnapshotReader? _reader;
     private bool _replaces;
     private bool _isUndecided;
 
@@ -69,9 +69,9 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         InstallSnapshot whole = _checked!;
         try
         {
-            if (_scan!.ReadNext())
+            if (_reader!.ReadNext())
             {
-                _scan.Loader.Check();
+                _reader.Loader.Check();
                 EndChecking();
                 store.CompleteReceived(whole.Snapshot, _replaces);
                 _isUndecided = true;
@@ -96,7 +96,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     {
         try
         {
-            _scan = new SnapshotScan(store.OpenReceived(last.Snapshot), new KvSnapshotLoader(checksOnly: true), pieceBytes);
+            _reader = new IncrementalSnapshotReader(store.OpenReceived(last.Snapshot), new KvSnapshotLoader(checksOnly: true), pieceBytes);
         }
         catch (DataDirectoryException damage)
         {
@@ -110,8 +110,8 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
 
     private void EndChecking()
     {
-        _scan?.Close();
-        _scan = null;
+        _reader?.Close();
+        _reader = null;
         _checked = null;
     }
 

@@ -33,7 +33,7 @@ internal sealed class CompletionBatch
     private const int MaxPooledWorkItems = 64;
 
     private readonly ConcurrentQueue<WorkItem> _pool = new();
-    private readonly List<ICompletion> _inline = [];
+    private readonly List<IPendingContinuation> _inline = [];
     private WorkItem? _current;
 
     /// <summary>Selects the threads on which callers' continuations run.</summary>
@@ -81,7 +81,7 @@ internal sealed class CompletionBatch
         Flush();
     }
 
-    private void AddToWorkItem(ICompletion completion)
+    private void AddToWorkItem(IPendingContinuation completion)
     {
         WorkItem item = _current ??= _pool.TryDequeue(out WorkItem? kept) ? kept : new WorkItem(_pool);
         if (item.Add(completion) == WorkItemLength)
@@ -103,10 +103,10 @@ internal sealed class CompletionBatch
     /// <summary>A thread pool work item that resumes several callers in turn.</summary>
     private sealed class WorkItem(ConcurrentQueue<WorkItem> kept) : IThreadPoolWorkItem
     {
-        private readonly ICompletion?[] _completions = new ICompletion?[WorkItemLength];
+        private readonly IPendingContinuation?[] _completions = new IPendingContinuation?[WorkItemLength];
         private int _count;
 
-        public int Add(ICompletion completion)
+        public int Add(IPendingContinuation completion)
         {
             _completions[_count++] = completion;
             return _count;
@@ -116,7 +116,7 @@ internal sealed class CompletionBatch
         {
             for (int i = 0; i < _count; i++)
             {
-                ICompletion completion = _completions[i]!;
+                IPendingContinuation completion = _completions[i]!;
                 _completions[i] = null;
                 completion.Deliver();
             }

@@ -3,7 +3,7 @@ using DotNext.Threading.Tasks;
 namespace RaftStore.Node.Waiters;
 
 /// <summary>A waiter whose result has not been given to its caller yet.</summary>
-internal interface ICompletion
+internal interface IPendingContinuation
 {
     /// <summary>The thread on which the caller continues.</summary>
     ContinuationThread ResumeOn { get; }
@@ -14,7 +14,7 @@ internal interface ICompletion
 
 /// <summary>A <see cref="ValueTask{TResult}"/> for one caller, without an allocation. The waiter returns to its pool when the caller takes the
 /// result.</summary>
-internal abstract class PooledCompletion<TResult> : Waiter, ICompletion
+internal abstract class PooledCompletion<TResult> : Waiter, IPendingContinuation
 {
     private readonly CompletionSource _source;
 

@@ -2,7 +2,12 @@ using System.Diagnostics.Metrics;
 using RaftStore.Node;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Api.Http;
+using RaftStore.Server.Api.Http.Auth;
 using RaftStore.Server.Api.Http.Dashboard;
+using RaftStore.Server.Api.Http.Leases;
+using RaftStore.Server.Api.Http.Locks;
+using RaftStore.Server.Api.Http.Transactions;
+using RaftStore.Server.Api.Http.Watches;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
 
@@ -41,7 +46,35 @@ internal static class ApiSetup
         app.Services.GetRequiredService<INodeObserver>();
         app.Services.GetRequiredService<RequestTelemetry>();
         app.Services.GetRequiredService<ServerMetrics>().Declare();
-        app.MapHttpApi();
+        MapEndpoints(app);
+    }
+
+    /// <summary>Each class maps its own routes, with their permissions and descriptions.</summary>
+    private static void MapEndpoints(WebApplication app)
+    {
+        app.Create<KvEndpoints>().Map(app);
+        app.Create<TransactionEndpoint>().Map(app);
+        app.Create<WatchEndpoint>().Map(app);
+        app.Create<InspectionEndpoints>().Map(app);
+        app.Create<DashboardFiles>().Map(app);
+        app.Services.GetRequiredService<MemberProxy>().Map(app);
+        app.Create<LeaseEndpoints>().Map(app);
+        app.Create<LockEndpoints>().Map(app);
+        app.Create<SettingsEndpoint>().Map(app);
+        app.Create<CompactEndpoint>().Map(app);
+        app.Create<RevisionBumpEndpoint>().Map(app);
+        app.Create<SnapshotEndpoint>().Map(app);
+        app.Create<BackupsEndpoint>().Map(app);
+        app.Create<QuotaEndpoints>().Map(app);
+        app.Create<MembersEndpoint>().Map(app);
+        app.Create<UpgradeEndpoint>().Map(app);
+        app.Create<ClusterEndpoints>().Map(app);
+        app.Create<AuthEndpoints>().Map(app);
+        app.Create<FaultsEndpoint>().Map(app);
+        app.Create<WelcomeEndpoint>().Map(app);
+        app.Create<OpenApiEndpoint>().Map(app);
+        app.Create<HealthEndpoints>().Map(app);
+        app.Create<MetricsEndpoint>().Map(app);
         if (app.Services.GetRequiredService<ServerSettings>().ServesEtcd)
         {
             app.Create<EtcdEndpoints>().Map(app);

@@ -9,6 +9,12 @@ internal delegate ValueTask<Problem?> ApiHandler(HttpContext context, ApiRequest
 /// <summary>Maps an <see cref="ApiHandler"/> as an endpoint.</summary>
 internal static class ApiHandlerExtensions
 {
+    /// <summary>Starts a group of endpoints. By default, they require <see cref="RequiredNodeState.Serving"/>.</summary>
+    /// <param name="tag">The group's heading in the OpenAPI document.</param>
+    /// <param name="metricName">The endpoints' label in the request metrics.</param>
+    public static RouteGroupBuilder MapApiGroup(this IEndpointRouteBuilder routes, string tag, string metricName, RequiredPermission permission) =>
+        routes.MapGroup("").WithTags(tag).WithMetricName(metricName).RequirePermission(permission);
+
     /// <summary>Maps GET.</summary>
     public static IEndpointConventionBuilder MapGet(this IEndpointRouteBuilder routes, string pattern, ApiHandler handler) =>
         Map(routes, pattern, [HttpMethods.Get], handler);

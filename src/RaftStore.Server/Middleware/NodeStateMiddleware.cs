@@ -15,7 +15,7 @@ internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node
         long deadlineMs = node.Clock.NowMs + settings.RequestTimeoutMs;
         while (policy is { IsEtcd: true, NodeState: RequiredNodeState.Serving }
             && (problem?.Type == ProblemType.Forming || problem?.Type == ProblemType.NotCaughtUp)
-            && !node.Stopping.IsCancellationRequested && node.Clock.NowMs < deadlineMs)
+            && !node.IsSuspended && !node.Stopping.IsCancellationRequested && node.Clock.NowMs < deadlineMs)
         {
             await Task.Delay(PollIntervalMs, cancellationToken);
             problem = Check(policy);
@@ -37,7 +37,7 @@ internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node
             (null, _) => isStopping ? OutcomeMapper.ShuttingDown() : new Problem(ProblemType.Forming, node.PhaseDetail),
             ({ Divergence: not null }, RequiredNodeState.Serving) => OutcomeMapper.Diverged(),
             ({ Loading: not null }, RequiredNodeState.Serving) => OutcomeMapper.Loading(),
-            (_, RequiredNodeState.Serving) when node.IsNewReadReplica => OutcomeMapper.NewReadReplica(),
+            (_, RequiredNodeState.Serving) when node.ReadReplicaProblem is { } problem => problem,
             _ => isStopping && !policy.IsEtcd ? OutcomeMapper.ShuttingDown() : null,
         };
     }

@@ -38,6 +38,11 @@ internal static class OutcomeMapper
     /// <summary>The error of a read replica that has joined, but has not caught up yet.</summary>
     public static Problem NewReadReplica() => new(ProblemType.NotCaughtUp, "This read replica is still copying the store. Ask another node, or try again.");
 
+    /// <summary>The error of a read replica that is short of memory, or else of disk space.</summary>
+    public static Problem SuspendedReadReplica(bool hasMemory) => new(ProblemType.NotCaughtUp, hasMemory
+        ? "This read replica's disk is full, so it receives no changes. Ask another node, and free some disk space on this one."
+        : "This read replica is short of memory, so it receives no changes. Ask another node, and restart this one with the voters' --max-memory.");
+
     /// <summary>The error for a read whose revision was compacted before the response began.</summary>
     public static Problem Of(RevisionCompactedException lost) => new(ProblemType.Compacted, $"{lost.Message} Start again.");
 

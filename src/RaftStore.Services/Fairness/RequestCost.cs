@@ -1,5 +1,4 @@
 using RaftStore.Kv;
-using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Services.Fairness;
 

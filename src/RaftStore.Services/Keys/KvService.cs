@@ -1,6 +1,5 @@
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Node;
 using RaftStore.Node.Fairness;
 using RaftStore.Node.Recovery;

@@ -6,6 +6,7 @@ using RaftStore.Node;
 using RaftStore.Node.Threads;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
+using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Status;
 
@@ -35,6 +36,14 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
 
     /// <inheritdoc cref="NodeHost.IsNewReadReplica"/>
     public bool IsNewReadReplica => host.IsNewReadReplica;
+
+    /// <summary>True if this read replica is short of memory or disk space. The leader then sends it no entries, so it cannot even learn the outcome of a write
+    /// that it forwards.</summary>
+    public bool IsSuspended => IsReadReplica && StatusOrNull is { HasMemory: false } or { HasLogSpace: false };
+
+    /// <summary>Why this read replica serves no data; null if it does, or if this node is not a read replica.</summary>
+    public Problem? ReadReplicaProblem =>
+        IsSuspended ? OutcomeMapper.SuspendedReadReplica(Status.HasMemory) : IsNewReadReplica ? OutcomeMapper.NewReadReplica() : null;
 
     /// <inheritdoc cref="NodeHost.Clock"/>
     public NodeClock Clock => host.Clock;

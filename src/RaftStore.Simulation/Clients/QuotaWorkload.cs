@@ -1,5 +1,4 @@
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Time;
 

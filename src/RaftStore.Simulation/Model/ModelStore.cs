@@ -1,5 +1,4 @@
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Tables;
 using RaftStore.Simulation.Tracing;
 

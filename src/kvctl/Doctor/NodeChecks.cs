@@ -113,9 +113,12 @@ internal static class NodeChecks
     public static IEnumerable<Finding> Memory(ClusterDiagnostics cluster)
     {
         const string Advice = "Raise its --max-memory, or delete keys. kvctl status shows what uses the memory.";
+        const string ReplicaAdvice = "Restart it with as much --max-memory as the voters have.";
         foreach (NodeDiagnostics node in cluster.Nodes.Where(node => node.Status.HasMemory == false))
         {
-            yield return Finding.Error($"{node.Name} is short of memory. As leader, it refuses puts.", Advice, node.Name);
+            yield return IsReadReplica(node)
+                ? Finding.Error($"The read replica {node.Name} is short of memory. It receives no changes, and refuses requests.", ReplicaAdvice, node.Name)
+                : Finding.Error($"{node.Name} is short of memory. As leader, it refuses puts.", Advice, node.Name);
         }
 
         NodeDiagnostics[] nodes = [.. cluster.Nodes.Where(node => node.Status.Memory is { LimitBytes: > 0 }).OrderBy(node => node.Status.Memory!.LimitBytes)];
@@ -131,11 +134,20 @@ internal static class NodeChecks
                 "Give all voters the same --max-memory.", least.Name);
         }
 
+        long smallestVoter = nodes.Where(node => node.Status.Role != "learner").Select(Budget).FirstOrDefault();
+        foreach (NodeDiagnostics node in nodes.Where(node => IsReadReplica(node) && node.Status.HasMemory != false && Budget(node) < smallestVoter * 0.9))
+        {
+            yield return Finding.Warning(
+                $"The read replica {node.Name} has a memory budget of {Size(Budget(node))}, but the smallest voter has {Size(smallestVoter)}. "
+                + "It stops serving if the store outgrows it.", ReplicaAdvice, node.Name);
+        }
+
         if (nodes.MaxBy(Share) is { } fullest)
         {
             yield return Finding.Ok($"{Use(fullest)} No member is closer to its limit.");
         }
 
+        bool IsReadReplica(NodeDiagnostics node) => cluster.View.Rows.Any(row => row.Name == node.Name && row.Member?.ReadReplica == true);
         static long Budget(NodeDiagnostics node) => node.Status.Memory!.LimitBytes;
         static double Share(NodeDiagnostics node) => (double)node.Status.Memory!.UsedBytes / Budget(node);
         static string Use(NodeDiagnostics node) => $"{node.Name} uses {Size(node.Status.Memory!.UsedBytes)} of its memory budget of {Size(Budget(node))}.";

@@ -26,7 +26,8 @@ internal static class ClusterCommand
     private const string Help = "Runs a cluster on this machine, for trying things out. It only ever stops processes that it started.\n\n"
         + "DATA_DIR (.cluster) holds data and logs. Node I serves clients on BASE_PORT+I and peers on BASE_PORT+100+I; the default is 7400. RAFTSTORE "
         + "names the server program; the default is the one beside kvctl, else the one on the PATH. The global options do not apply: with authentication "
-        + "on, use kvctl login or KVCTL_TOKEN.\n\nExit codes: 0 ok, 1 failed, 2 wrong usage; status, partition, isolate and heal use kvctl's codes.";
+        + "on, use kvctl login or KVCTL_TOKEN.\n\nExit codes: 0 ok, 1 failed, 2 wrong usage. If a node runs, status, partition, isolate and heal use "
+        + "kvctl's codes.";
 
     public static Command Create(KvctlRunner kvctl)
     {
@@ -60,13 +61,14 @@ internal static class ClusterCommand
             Verb(new("status", "Shows the processes and the members."), (cluster, _) => cluster.StatusAsync()),
             NodeVerb("kill", "Kills a node (SIGKILL), like a crash.", (cluster, number) => cluster.KillAsync(number)),
             NodeVerb("stop", "Shuts a node down gracefully (SIGTERM). Not on Windows.", (cluster, number) => cluster.StopAsync(number)),
-            NodeVerb("start", "Starts a node again.", (cluster, number) => cluster.StartAsync(number), allowsLeader: false),
+            NodeVerb("start", "Starts a node again, and waits up to 20 s until it has loaded its data.",
+                (cluster, number) => cluster.StartAsync(number), allowsLeader: false),
             NodeVerb("pause", "Freezes a node (SIGSTOP), like a machine that hangs. Not on Windows.", (cluster, number) => cluster.PauseAsync(number)),
             NodeVerb("resume", "Resumes a paused node (SIGCONT).", (cluster, number) => cluster.ResumeAsync(number), allowsLeader: false),
             Verb(new("partition", "Partitions the nodes into groups. A node in no group still reaches all.") { groups },
                 (cluster, parsed) => cluster.ChaosAsync(["partition", .. parsed.GetValue(groups) ?? []])),
             NodeVerb("isolate", "Cuts a node off from all others.", (cluster, number) => cluster.ChaosAsync("isolate", $"n{number}")),
-            Verb(new("heal", "Ends all partitions and other faults."), (cluster, _) => cluster.ChaosAsync("heal")),
+            Verb(new("heal", "Ends all partitions and other faults."), (cluster, _) => cluster.HealAsync()),
             Verb(new("add", "Adds a node, which becomes a voter once it has caught up.") { readReplica },
                 (cluster, parsed) => cluster.Membership.AddAsync(parsed.GetValue(readReplica))),
             NodeVerb("remove", "Removes a node from the cluster, and deletes its data.", (cluster, number) => cluster.Membership.RemoveAsync(number)),

@@ -19,7 +19,7 @@ internal sealed class ClusterContext
         string? checkout = Variable("KVCTL_CHECKOUT"), directory = Variable("DATA_DIR");
         Cluster = new ClusterDirectory(Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory ?? Path.Combine(checkout ?? "", ".cluster"))));
         (KvctlName, CommandName) = checkout is null ? ("kvctl", "kvctl cluster") : ("scripts/kvctl", "scripts/cluster.sh");
-        Self = directory is null ? CommandName : $"DATA_DIR={directory} {CommandName}";
+        Invocation = directory is null ? CommandName : $"DATA_DIR={directory} {CommandName}";
     }
 
     public CommandIo Io { get; }
@@ -35,24 +35,25 @@ internal sealed class ClusterContext
     public string CommandName { get; }
 
     /// <summary><see cref="CommandName"/> for this cluster: with <c>DATA_DIR</c>, if that is set.</summary>
-    public string Self { get; }
+    public string Invocation { get; }
 
-    public string OtherPorts => $"BASE_PORT={Cluster.BasePort + 200}";
+    public string BasePortHint => $"BASE_PORT={Cluster.BasePort + 200}";
 
     public string? Variable(string name) => Io.Environment(name) is { Length: > 0 } value ? value : null;
 
-    public string[] TimeoutOr(string byDefault) => ["--timeout", Variable("KVCTL_TIMEOUT") ?? byDefault];
+    /// <summary>The arguments that give a kvctl command this timeout, unless the user has set one.</summary>
+    public string[] TimeoutOr(string byDefault) => Variable("KVCTL_TIMEOUT") is null ? ["--timeout", byDefault] : [];
 
     public void Print(string line) => Io.Output.Write(Encoding.UTF8.GetBytes(line + "\n"));
 
-    public void Say(string line) => Io.Error.WriteLine(line);
+    public void PrintError(string line) => Io.Error.WriteLine(line);
 
     public void Load()
     {
         if (!TryLoad())
         {
             throw ClusterException.Usage($"There is no cluster in {Cluster.Root}"
-                + (Variable(NodeAddressVariable) is null ? $"; start one with: {Self} up" : ": set DATA_DIR to its cluster's directory."));
+                + (Variable(NodeAddressVariable) is null ? $"; start one with: {Invocation} up" : ": set DATA_DIR to its cluster's directory."));
         }
     }
 
@@ -76,7 +77,7 @@ internal sealed class ClusterContext
             throw ClusterException.Usage($"""
                 {Cluster.Root} holds a cluster on base port {Cluster.BasePort}.
                 To use it, leave out BASE_PORT. To start a second one, set DATA_DIR too.
-                To delete it and its data:  {Self} wipe
+                To delete it and its data:  {Invocation} wipe
                 """);
         }
 
@@ -85,7 +86,7 @@ internal sealed class ClusterContext
             Cluster.Find(node) is null && Cluster.Tail(node, 5).Contains("was removed from its cluster", StringComparison.Ordinal)))
         {
             Cluster.Mark(node, "removed");
-            Say($"n{node} was removed from the cluster, so it stays out.");
+            PrintError($"n{node} was removed from the cluster, so it stays out.");
         }
 
         return true;
@@ -96,7 +97,7 @@ internal sealed class ClusterContext
     {
         if (Cluster.Nodes.All(node => Cluster.Find(node) is null))
         {
-            throw new ClusterException($"No node of this cluster runs; start them with: {Self} up");
+            throw new ClusterException($"No node of this cluster runs; start them with: {Invocation} up");
         }
     }
 

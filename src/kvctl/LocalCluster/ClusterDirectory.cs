@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.LocalCluster;
 
@@ -89,7 +88,7 @@ internal sealed partial class ClusterDirectory(string root)
 
         if (ConfigLine().Match(File.ReadAllText(ConfigFile)) is not { Success: true, Groups: var fields })
         {
-            throw new ClusterException($"{ConfigFile} is damaged; remove {root} to start again.", ExitCode.Usage);
+            throw ClusterException.Usage($"{ConfigFile} is damaged; remove {root} to start again.");
         }
 
         int Field(int index) => int.Parse(fields[index].ValueSpan, CultureInfo.InvariantCulture);

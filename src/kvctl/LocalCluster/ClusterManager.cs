@@ -26,15 +26,15 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         }
         else if (useTls && _cluster.CaFile is null)
         {
-            throw ClusterException.Usage($"{_cluster.Root} holds a cluster without TLS. To delete it and its data:  {context.Self} wipe");
+            throw ClusterException.Usage($"{_cluster.Root} holds a cluster without TLS. To delete it and its data:  {context.Invocation} wipe");
         }
         else if (_cluster.Voters.Length > wanted)
         {
             throw ClusterException.Usage($"""
                 {_cluster.Root} holds a cluster of {_cluster.Voters.Length}. To make it smaller, take nodes out one at a time:
-                  {context.Self} remove {_cluster.Voters[^1]}
+                  {context.Invocation} remove {_cluster.Voters[^1]}
                 or start another one as well:
-                  {context.OtherPorts} DATA_DIR={_cluster.Root}-{wanted} {context.CommandName} up {wanted}
+                  {context.BasePortHint} DATA_DIR={_cluster.Root}-{wanted} {context.CommandName} up {wanted}
                 """);
         }
 
@@ -74,8 +74,8 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
 
             Three things to try:
               {context.KvctlName} put greeting hello
-              {context.Self} kill leader && {context.KvctlName} get greeting
-              {context.Self} status
+              {context.Invocation} kill leader && {context.KvctlName} get greeting
+              {context.Invocation} status
             """);
     }
 
@@ -89,13 +89,13 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
 
         if (!isInterrupted && _cluster.IsBootstrapped)
         {
-            context.Say($"The other nodes still run. See: {context.Self} status");
+            context.PrintError($"The other nodes still run. See: {context.Invocation} status");
             return;
         }
 
-        context.Say("Stopping the nodes that were just started …");
+        context.PrintError("Stopping the nodes that were just started …");
         await supervisor.StopNodesAsync([.. supervisor.Started]);
-        context.Say($"Stopped. Start again with: {context.Self} up");
+        context.PrintError($"Stopped. Start again with: {context.Invocation} up");
     }
 
     public async Task DownAsync()
@@ -121,7 +121,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            context.Say($"{_cluster.Root} holds other files, which were left alone.");
+            context.PrintError($"{_cluster.Root} holds other files, which were left alone.");
         }
 
         context.Print("Wiped.");
@@ -149,8 +149,9 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         context.Load();
         if (word == "leader")
         {
-            return !allowsLeader ? throw ClusterException.Usage($"A stopped or paused node is not the leader. Give its number; see: {context.Self} status")
-                : await supervisor.FindLeaderAsync() ?? throw new ClusterException($"No node reports a leader; see: {context.Self} status");
+            return !allowsLeader
+                ? throw ClusterException.Usage($"A stopped or paused node is not the leader. Give its number; see: {context.Invocation} status")
+                : await supervisor.FindLeaderAsync() ?? throw new ClusterException($"No node reports a leader; see: {context.Invocation} status");
         }
 
         if (NumberOf(word) is not { } node || node > _cluster.Size)
@@ -165,7 +166,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         }
 
         return _cluster.Nodes.Contains(node) ? node
-            : throw ClusterException.Usage($"n{node} was removed from this cluster; '{context.Self} add' adds another node.");
+            : throw ClusterException.Usage($"n{node} was removed from this cluster; '{context.Invocation} add' adds another node.");
     }
 
     public async Task KillAsync(int node)
@@ -177,7 +178,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
 
     public async Task StopAsync(int node)
     {
-        RequireSignals($"Use: {context.Self} kill {node}");
+        RequireSignals($"Use: {context.Invocation} kill {node}");
         Running(node).Terminate();
         await supervisor.WaitForExitAsync(NodeSupervisor.StopTimeout, node);
         context.Print($"n{node} has stopped.");
@@ -187,18 +188,19 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
     {
         if (_cluster.Find(node) is { } process)
         {
-            context.Print(process.IsPaused ? $"n{node} is paused; wake it with: {context.Self} resume {node}" : $"n{node} is already running.");
+            context.Print(process.IsPaused ? $"n{node} is paused; wake it with: {context.Invocation} resume {node}" : $"n{node} is already running.");
             return;
         }
 
         await supervisor.RequireStartableAsync(node);
         supervisor.Launch(node);
-        context.Print($"n{node} was started.");
+        bool hasStarted = await supervisor.WaitUntilStartedAsync(node);
+        context.Print($"n{node} was started.{(hasStarted ? "" : $" It does not serve yet; see: {context.Invocation} logs {node}")}");
     }
 
     public Task PauseAsync(int node)
     {
-        RequireSignals($"To cut a node off, use: {context.Self} isolate {node}");
+        RequireSignals($"To cut a node off, use: {context.Invocation} isolate {node}");
         Running(node).Pause();
         context.Print($"n{node} is paused.");
         return Task.CompletedTask;
@@ -206,7 +208,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
 
     public Task ResumeAsync(int node)
     {
-        NodeProcess process = _cluster.Find(node) ?? throw new ClusterException($"n{node} is not running; start it with: {context.Self} start {node}");
+        NodeProcess process = _cluster.Find(node) ?? throw new ClusterException($"n{node} is not running; start it with: {context.Invocation} start {node}");
         process.Resume();
         context.Print(process.IsPaused ? $"n{node} is running again." : $"n{node} was not paused.");
         return Task.CompletedTask;
@@ -216,6 +218,14 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
     {
         context.Load();
         return context.ForwardAsync([.. context.TimeoutOr("3s"), "chaos", .. args]);
+    }
+
+    /// <summary>Heals the nodes that run. A stopped node has no faults, because they end with its process.</summary>
+    public Task HealAsync()
+    {
+        context.Load();
+        string[] running = [.. _cluster.Nodes.Where(node => _cluster.Find(node) is not null).Select(node => $"n{node}")];
+        return ChaosAsync(["heal", .. running.Length < _cluster.Nodes.Length ? running : []]);
     }
 
     public async Task LogsAsync(int node, bool follow)
@@ -250,8 +260,8 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
 
         if (zones is not null && !isNew && zones != _cluster.Zones)
         {
-            throw ClusterException.Usage(
-                $"{_cluster.Root} holds a cluster with {(_cluster.Zones is null ? "no" : "other")} zones. To delete it and its data:  {context.Self} wipe");
+            throw ClusterException.Usage($"{_cluster.Root} holds a cluster with {(_cluster.Zones is null ? "no" : "other")} zones. "
+                + $"To delete it and its data:  {context.Invocation} wipe");
         }
     }
 

@@ -77,7 +77,7 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
         _cluster.Size = node;
         _cluster.Save();
         await JoinAsync(node);
-        context.Say(isReadReplica ? $"n{node} has joined as a read replica." : $"n{node} has joined and has a vote.");
+        context.PrintError(isReadReplica ? $"n{node} has joined as a read replica." : $"n{node} has joined and has a vote.");
     }
 
     /// <summary>With authentication on, a node needs a token to join.</summary>
@@ -122,7 +122,7 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
 
             if (waited.Elapsed >= JoinTimeout)
             {
-                throw new ClusterException($"n{node} has no vote after {JoinTimeout.TotalSeconds} s; see: {context.Self} status");
+                throw new ClusterException($"n{node} has no vote after {JoinTimeout.TotalSeconds} s; see: {context.Invocation} status");
             }
         }
 

@@ -12,6 +12,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
     public static readonly TimeSpan KillTimeout = TimeSpan.FromSeconds(5);
     public static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(20);
     public static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(15);
 
@@ -39,7 +40,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
             }
 
             throw new ClusterException($"Port {port} is in use, perhaps by another cluster"
-                + (_cluster.IsBootstrapped ? ": stop that first." : $". Choose others:\n  {context.OtherPorts} {context.Self} up"));
+                + (_cluster.IsBootstrapped ? ": stop that first." : $". Choose others:\n  {context.BasePortHint} {context.Invocation} up"));
         }
     }
 
@@ -58,7 +59,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
         if (node <= _cluster.InitialSize && _cluster.IsBootstrapped && !File.Exists(_cluster.RunFile(node, "joins")) && !Directory.Exists(_cluster.Data(node)))
         {
             throw new ClusterException(
-                $"n{node} has lost its data, including its votes, so it must not restart. Replace it:  {context.Self} replace {node}");
+                $"n{node} has lost its data, including its votes, so it must not restart. Replace it:  {context.Invocation} replace {node}");
         }
 
         // The server refuses unknown RAFTSTORE_ variables.
@@ -87,7 +88,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
             {
                 if (!isKilled && waited.Elapsed >= timeout)
                 {
-                    context.Say($"n{node} did not end within {timeout.TotalSeconds} s: killing it.");
+                    context.PrintError($"n{node} did not end within {timeout.TotalSeconds} s: killing it.");
                     process.Kill();
                     isKilled = true;
                 }
@@ -98,6 +99,19 @@ internal sealed class NodeSupervisor(ClusterContext context)
     }
 
     public async Task WaitUntilReadyAsync(params int[] nodes)
+    {
+        if (await WaitForProbeAsync("/readyz", ReadyTimeout, nodes) is [_, ..] waiting)
+        {
+            throw new ClusterException($"Not ready after {ReadyTimeout.TotalSeconds} s: {string.Join(' ', waiting)}. Their logs are in {_cluster.Root}/logs/.");
+        }
+    }
+
+    /// <summary>Waits until a node has loaded its data. Unlike readiness, that needs no quorum. Returns false if the node is still starting.</summary>
+    public async Task<bool> WaitUntilStartedAsync(int node) =>
+        await WaitForProbeAsync(_cluster.IsBootstrapped ? "/readyz/serializable_read" : "/livez", StartTimeout, node) is [];
+
+    /// <summary>Returns the names of the nodes that still fail the probe after the timeout. Fails if a node has exited.</summary>
+    private async Task<List<string>> WaitForProbeAsync(string path, TimeSpan timeout, params int[] nodes)
     {
         using HttpClient http = CreateHttpClient();
         for (var waited = Stopwatch.StartNew(); ; await Task.Delay(2 * PollInterval, context.Cancellation))
@@ -110,25 +124,19 @@ internal sealed class NodeSupervisor(ClusterContext context)
                     string tail = _cluster.Tail(node, 5);
                     bool isPortTaken = !_cluster.IsBootstrapped && tail.Contains("in use", StringComparison.OrdinalIgnoreCase);
                     throw new ClusterException($"{tail}n{node} did not start; its last lines are above, the rest is in {_cluster.Log(node)}"
-                        + (isPortTaken ? $"\nIf another program has the port, choose others: {context.OtherPorts} {context.Self} up" : ""));
+                        + (isPortTaken ? $"\nIf another program has the port, choose others: {context.BasePortHint} {context.Invocation} up" : ""));
                 }
 
-                using HttpResponseMessage? response = await ProbeAsync(http, node, "/readyz");
+                using HttpResponseMessage? response = await ProbeAsync(http, node, path);
                 if (response?.StatusCode != HttpStatusCode.OK)
                 {
                     waiting.Add($"n{node}");
                 }
             }
 
-            if (waiting.Count == 0)
+            if (waiting.Count == 0 || waited.Elapsed >= timeout)
             {
-                return;
-            }
-
-            if (waited.Elapsed >= ReadyTimeout)
-            {
-                throw new ClusterException(
-                    $"Not ready after {ReadyTimeout.TotalSeconds} s: {string.Join(' ', waiting)}. Their logs are in {_cluster.Root}/logs/.");
+                return waiting;
             }
         }
     }

@@ -113,7 +113,7 @@ internal sealed class MirrorCommand
             HelpName = "DURATION",
         };
         var command = new Command("status", "Shows a mirror's state and lag, from any machine. It reads the checkpoint in the destination. With --from, it "
-            + "also reads the source's revision. Exits with 1 if the prefix is not mirrored.")
+            + "also reads the source's revision. Exits with 1 if the prefix is not mirrored, and with 6 if the copy has diverged.")
         { maxLag, wait };
         return Handle(command, async (session, source, destination, cancellationToken) =>
         {
@@ -141,7 +141,8 @@ internal sealed class MirrorCommand
 
             MirrorStatus status = new(destination.Prefix, checkpoint, NowMs);
             Print(session, status);
-            return limit is null || (status.IsConsistent && status.LagSeconds <= limit.Value.TotalSeconds) ? ExitCode.Ok : ExitCode.CheckFailed;
+            bool isOk = limit is null ? !status.HasDiverged : status.IsConsistent && status.LagSeconds <= limit.Value.TotalSeconds;
+            return isOk ? ExitCode.Ok : ExitCode.CheckFailed;
         });
     }
 
@@ -225,6 +226,11 @@ internal sealed class MirrorCommand
                 long revision = await session.Client.Maintenance.BumpRevisionAsync(Math.Max(fenced.Revision, fenced.SourceRevision), cancellationToken);
                 session.Note($"revisions continue from {revision}, and all earlier ones are compacted");
             }
+
+            if (await new LeasePlaceholders(destination, fenced.Ttls).StartAsync(cancellationToken) is > 0 and var leased)
+            {
+                session.Note($"{TextFormat.Count(leased, "key")} had a lease. Each expires after its time to live, unless a client writes it again");
+            }
         }
         catch (Client.RaftStoreException refused) when (refused.IsDenied)
         {
@@ -232,10 +238,10 @@ internal sealed class MirrorCommand
                 "the mirror is fenced, but raising the revision needs the permission 'settings'. Run the command again with it, or add --keep-revision",
                 ExitCode.Denied);
         }
-
-        if (await new LeasePlaceholders(destination, fenced.Ttls).StartAsync(cancellationToken) is > 0 and var leased)
+        catch (EtcdException e) when (e.Code == StatusCode.ResourceExhausted)
         {
-            session.Note($"{TextFormat.Count(leased, "key")} had a lease. Each expires after its time to live, unless a client writes it again");
+            throw new MirrorException($"the mirror is fenced, but keys with a lease do not expire yet, because their new lease was refused: {e.Message}. "
+                + "If the destination is full, raise its quota or delete some keys. Then run kvctl mirror promote without a source");
         }
 
         return await destination.UpdateAsync(

@@ -43,7 +43,7 @@ internal static class MirrorCutover
                 return;
             }
 
-            if (status.State == "diverged")
+            if (status.HasDiverged)
             {
                 throw new MirrorException($"{checkpoint.ForeignWrite}. {PrefixMirror.ChooseASide}", ExitCode.CheckFailed);
             }

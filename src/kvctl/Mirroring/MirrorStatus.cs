@@ -14,9 +14,12 @@ internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, 
     public string State => Checkpoint switch
     {
         { ModRevision: 0 } => "starting",
-        { ForeignWrite: not null, IsPromoted: false } => "diverged",
+        _ when HasDiverged => "diverged",
         _ => Checkpoint.State.ToString().ToLowerInvariant(),
     };
+
+    /// <summary>True if somebody else has changed the copy, and the operator has not chosen a side yet.</summary>
+    public bool HasDiverged => Checkpoint is { ForeignWrite: not null, IsPromoted: false };
 
     /// <summary>True if the destination is an exact copy of the source's prefix at a single revision.</summary>
     public bool IsConsistent => Checkpoint is { State: MirrorState.Following, ForeignWrite: null };

@@ -571,14 +571,21 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
     private async Task<MirrorException> StopAtAsync(ReadOnlyMemory<byte> key, string detail, CancellationToken cancellationToken)
     {
         string write = $"somebody else changed '{TerminalEscaper.Line(key.Span)}' in the destination, {detail}";
-        try
+
+        // A full destination accepts only a checkpoint that does not grow, so the second form drops the owner to make space.
+        MirrorCheckpoint[] forms = [_checkpoint with { ForeignWrite = write }, _checkpoint with { ForeignWrite = "a key was changed", Owner = null }];
+        foreach (MirrorCheckpoint diverged in forms)
         {
-            _checkpoint = await destination.CommitAsync(_checkpoint with { ForeignWrite = write }, [], cancellationToken);
-        }
-        catch (EtcdException e) when (e.Code == StatusCode.ResourceExhausted)
-        {
-            // A full destination refuses the longer checkpoint. Retrying would hide the foreign write.
-            options.Note($"the checkpoint cannot record this error, so kvctl mirror status shows only a growing lag: {e.Message}");
+            try
+            {
+                _checkpoint = await destination.CommitAsync(diverged, [], cancellationToken);
+                break;
+            }
+            catch (EtcdException e) when (e.Code == StatusCode.ResourceExhausted)
+            {
+                // Retrying would hide the foreign write.
+                options.Note($"the checkpoint cannot record '{diverged.ForeignWrite}': {e.Message}");
+            }
         }
 
         return new MirrorException($"{write}. {ChooseASide}");

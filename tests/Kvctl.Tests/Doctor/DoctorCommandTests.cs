@@ -44,6 +44,8 @@ public sealed class DoctorCommandTests : IDisposable
         ["error limits: The cluster is read-only"] = Second(status => status with { Quota = new(1, 0, 1000, Alarm: true, ReadOnly: true) }),
         ["skipped limits: The size of the store is hidden"] = cluster => cluster.Every = status => status with { Quota = new(LimitBytes: 1000) },
         ["error memory: n2 is short of memory"] = Second(status => status with { HasMemory = false }),
+        ["error memory: The read replica n2 is short of memory"] = SecondAsReplica(status => status with { HasMemory = false }),
+        ["warning memory: The read replica n2 has a memory budget of 256 MiB"] = SecondAsReplica(status => status with { Memory = new(1, 256 << 20) }),
         ["warning memory: n2 uses 1000 MiB"] = Second(status => status with { Memory = new(1000 << 20, 1 << 30) }),
         ["warning memory: n2 has a memory budget of 256 MiB"] = Second(status => status with { Memory = new(1, 256 << 20) }),
         ["warning certificates: The certificate of n2 for nodes expires in 5 days"] = Certificate(days: 5.5),
@@ -161,6 +163,9 @@ public sealed class DoctorCommandTests : IDisposable
 
     private static Action<FakeCluster> Certificate(double days, double caDays = 3000) =>
         Second(status => status with { Certificates = [new("nodes", DateTime.UtcNow.AddDays(days), DateTime.UtcNow.AddDays(caDays))] });
+
+    private static Action<FakeCluster> SecondAsReplica(Func<NodeStatus, NodeStatus> change) => Second(status => change(status) with { Role = "learner" })
+        + (cluster => cluster.Listed = one => one.Id == "2" ? one with { ReadReplica = true } : one);
 
     private static Action<FakeCluster> SecondBackups(Reply reply) =>
         cluster => cluster.Backups = number => number == 2 ? reply : FakeCluster.BackupsOf(TimeSpan.Zero);

@@ -28,7 +28,7 @@ internal sealed class Image
             _mounts.Add(("/lib64", "/lib64"));
         }
 
-        foreach ((string name, string path) in new[] { ("raftstore", Programs.RaftStore[^1]), ("kvctl", Programs.Kvctl[^1]) })
+        foreach ((string name, string path) in new[] { ("raftstore", ServerProgram.Command[^1]), ("kvctl", Programs.Kvctl[^1]) })
         {
             // A build has an executable beside its assembly.
             _mounts.Add((Path.GetDirectoryName(path)!, $"/opt/{name}"));

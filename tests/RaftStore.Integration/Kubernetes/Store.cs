@@ -96,7 +96,7 @@ internal sealed class Store(string pki, bool isEtcd) : IDisposable
 
     private string[] Command(int node) =>
     [
-        .. Programs.RaftStore, "--name", $"n{node}", "--data", $"{_data}/{node}", "--listen", $"https://127.0.0.1:{_ports[node].Client}",
+        .. ServerProgram.Command, "--name", $"n{node}", "--data", $"{_data}/{node}", "--listen", $"https://127.0.0.1:{_ports[node].Client}",
         "--peer-listen", Peer(node), "--cluster", string.Join(',', Nodes.Select(other => $"n{other}={Peer(other)}")),
         "--metrics-listen", $"http://127.0.0.1:{_ports[node].Probes}",
         "--tls-cert", $"{pki}/etcd/server.crt", "--tls-key", $"{pki}/etcd/server.key", "--tls-client-ca", $"{pki}/etcd/ca.crt", "--tls-client-auth", "required",

@@ -1,6 +1,5 @@
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;

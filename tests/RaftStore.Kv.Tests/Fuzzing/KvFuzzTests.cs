@@ -1,6 +1,5 @@
 using System.Text;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 

@@ -3,7 +3,6 @@ using System.Text;
 using CsCheck;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
 

@@ -1,5 +1,4 @@
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Kv.Tests.Support;
 

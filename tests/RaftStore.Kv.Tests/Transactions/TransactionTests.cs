@@ -1,5 +1,4 @@
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;

@@ -14,7 +14,7 @@ public sealed class EtcdCornerTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _server = await TestServer.StartReadyAsync();
-        _etcd = new EtcdCaller(_server.BaseAddress, sharesOneConnection: true, lifetimeMinutes: 3);
+        _etcd = new EtcdCaller(_server.BaseAddress, sharesOneConnection: true);
     }
 
     public async ValueTask DisposeAsync()

@@ -50,6 +50,33 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         Assert.Equal(HttpStatusCode.OK, (await PostAsync(Voter, "/v3/cluster/member/add", """{"peerURLs":["http://127.0.0.1:1"],"isLearner":true}""")).Status);
     }
 
+    // Defect: it forwarded writes, which were applied but reported as unknown.
+    [Fact]
+    public async Task ReadReplica_ShortOfMemory_RefusesRequestsUntilItHasMore()
+    {
+        await StartVoterAsync();
+        MemoryFileSystem disk = new();
+        RaftStoreServer small = await ReadyAsync(await StartAsync("r", disk, memoryBytes: 128 << 20));
+        for (int i = 0; i < 45; i++)
+        {
+            using HttpResponseMessage put = await _client.PutAsync(new Uri(Voter.ClientUrls[0], $"/v1/kv/{i}"), new ByteArrayContent(new byte[1 << 20]));
+            Assert.Equal(HttpStatusCode.OK, put.StatusCode);
+        }
+
+        await Eventually.HoldsAsync("the replica is not ready", async () =>
+        {
+            using HttpResponseMessage probe = await _client.GetAsync(new Uri(small.ClientUrls[0], "/readyz"));
+            return (await probe.Content.ReadAsStringAsync()).Contains("--max-memory", StringComparison.Ordinal);
+        });
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, (await PostAsync(small, "/v3/kv/put", """{"key":"aw==","value":"dg=="}""")).Status);
+        Assert.Contains("not-applied", (await PostAsync(small, "/v1/leases", """{"ttl":"1h"}""")).Body, StringComparison.Ordinal);
+
+        await small.StopAsync();
+        RaftStoreServer large = await ReadyAsync(await StartAsync("r", disk));
+        string counted = (await PostAsync(large, "/v3/kv/range", """{"key":"AA==","range_end":"AA==","count_only":true}""")).Body;
+        Assert.Equal("45", (string?)JsonNode.Parse(counted)!["count"]);
+    }
+
     [Fact]
     public async Task ReadReplica_Restarted_KeepsItsRoleAndReplacesItself()
     {
@@ -99,7 +126,8 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         await ReadyAsync(Voter);
     }
 
-    private async Task<RaftStoreServer> StartAsync(string name, MemoryFileSystem disk, bool isReadReplica = true, bool leaves = false)
+    private async Task<RaftStoreServer> StartAsync(
+        string name, MemoryFileSystem disk, bool isReadReplica = true, bool leaves = false, long memoryBytes = 256 << 20)
     {
         _servers.Add(await RaftStoreServer.StartAsync(new()
         {
@@ -109,7 +137,7 @@ public sealed class ReadReplicaTests : IAsyncDisposable
             ListenUrl = $"http://127.0.0.1:{Ports.Next()}",
             PeerListenAddress = $"127.0.0.1:{Ports.Next()}",
             IsReadReplica = isReadReplica,
-            MaxMemoryBytes = 256 << 20,
+            MaxMemoryBytes = memoryBytes,
             Flags = { ["join"] = Voter.ClientUrls[0].GetLeftPart(UriPartial.Authority), ["leave-on-stop"] = leaves ? "true" : "false" },
         }));
         return _servers[^1];

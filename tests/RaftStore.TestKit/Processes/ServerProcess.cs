@@ -37,7 +37,7 @@ public sealed class ServerProcess : IDisposable
     /// <param name="runner">A program that runs the server, with its arguments; may be empty. It must replace itself with the server.</param>
     /// <param name="dllPath">Another build of the server.</param>
     public static ServerProcess Start(IEnumerable<string> arguments, IReadOnlyList<string>? runner = null, string? dllPath = null)
-        => StartProgram([.. runner ?? [], ServerProgram.DotnetPath, dllPath ?? ServerProgram.DllPath, .. arguments]);
+        => StartProgram([.. runner ?? [], .. dllPath is null ? ServerProgram.Command : [ServerProgram.DotnetPath, dllPath], .. arguments]);
 
     /// <summary>Runs <c>kvctl</c> and waits for it to end.</summary>
     public static async Task<(int Code, string Output)> KvctlAsync(params string[] arguments)

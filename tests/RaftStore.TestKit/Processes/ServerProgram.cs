@@ -12,6 +12,9 @@ public static class ServerProgram
     /// <summary><c>raftstore.dll</c>.</summary>
     public static string DllPath { get; } = Find("raftstore", "raftstore.dll");
 
+    /// <summary>The command of the server: the program in the variable <c>RAFTSTORE</c>, such as the native build, or else <see cref="DllPath"/>.</summary>
+    public static string[] Command { get; } = Environment.GetEnvironmentVariable("RAFTSTORE") is { Length: > 0 } path ? [path] : [DotnetPath, DllPath];
+
     /// <summary><c>kvctl.dll</c>.</summary>
     public static string KvctlPath { get; } = Find("kvctl", "kvctl.dll");
 

@@ -2,7 +2,6 @@ using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Server.Api.Etcd.Backups;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
 

@@ -147,7 +147,7 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
     /// <summary>Responds to <c>grpc.health.v1.Health</c>.</summary>
     public Task<HealthCheckResponse> CheckHealthAsync(EtcdCall call, HealthCheckRequest request) => Task.FromResult(new HealthCheckResponse
     {
-        Status = node.StatusOrNull?.IsLeaderless == false && !node.IsNewReadReplica ? ServingStatus.Serving : ServingStatus.NotServing,
+        Status = node.StatusOrNull?.IsLeaderless == false && node.ReadReplicaProblem is null ? ServingStatus.Serving : ServingStatus.NotServing,
     });
 
     private async Task<bool> IsReadOnlyAsync(EtcdCall call)

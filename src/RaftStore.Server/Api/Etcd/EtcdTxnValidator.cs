@@ -1,7 +1,6 @@
 using System.IO.Hashing;
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Server.Api.Etcd;
 

@@ -2,7 +2,6 @@ using System.IO.Hashing;
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Watches;
 

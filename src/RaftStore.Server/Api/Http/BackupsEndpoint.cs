@@ -8,6 +8,13 @@ namespace RaftStore.Server.Api.Http;
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class BackupsEndpoint(CommonHeaders common, BackupScheduler? backups = null)
 {
-    public async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request) => QueryReader.ParseFlag(request.Target, known: null, out _)
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "backups", RequiredPermission.Metrics).RequireNodeState(RequiredNodeState.Bootstrapped);
+        routes.MapGetAndHead("/v1/backups", GetAsync)
+            .Describe<BackupStatus>("Show the automatic backups");
+    }
+
+    private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request) => QueryReader.ParseFlag(request.Target, known: null, out _)
         ?? common.WriteJson(context.Response, backups is null ? new BackupStatus() : await backups.DescribeAsync());
 }

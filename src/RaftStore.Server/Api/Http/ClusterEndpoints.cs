@@ -24,8 +24,19 @@ internal sealed class ClusterEndpoints(
 
     private readonly long _startedMs = Environment.TickCount64;
 
+    public void Map(IEndpointRouteBuilder app)
+    {
+        // Callers with the Members permission can read the status without a rate limit, because changing the members requires listing them first.
+        RouteGroupBuilder routes = app.MapApiGroup("Cluster", "cluster", RequiredPermission.Authenticated)
+            .WithPolicy(policy => policy with { RateLimitExemption = RequiredPermission.Members });
+        routes.MapGetAndHead("/v1/cluster", ClusterAsync).RequireNodeState(RequiredNodeState.Bootstrapped)
+            .Describe<ClusterStatus>("Show the members and the leader");
+        routes.MapGetAndHead("/v1/status", StatusAsync).RequireNodeState(RequiredNodeState.None).WithMetricName("status")
+            .Describe<Contracts.NodeStatus>("Show this node's status", "at");
+    }
+
     /// <summary>Handles <c>GET /v1/cluster</c>: the leader's view of every member, or this node's view if there is no leader.</summary>
-    public async ValueTask<Problem?> ClusterAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> ClusterAsync(HttpContext context, ApiRequest request)
     {
         if (new QueryReader(request.Target.Query) is var query && query.Next())
         {
@@ -49,7 +60,7 @@ internal sealed class ClusterEndpoints(
     }
 
     /// <summary>Handles <c>GET /v1/status</c>: the status of this node.</summary>
-    public ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => ValueTask.FromResult(Status(context, request));
+    private ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => ValueTask.FromResult(Status(context, request));
 
     private Problem? Status(HttpContext context, ApiRequest request)
     {

@@ -6,7 +6,14 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>POST /v1/compact</c>: drops the history before a revision.</summary>
 internal sealed class CompactEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
-    public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "compact", RequiredPermission.Settings);
+        routes.MapPost("/v1/compact", HandleAsync)
+            .Describe<CompactRequest, CompactResponse>("Drop the history before a revision");
+    }
+
+    private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
         {

@@ -8,7 +8,18 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>/v1/faults</c>: shows, changes and clears the faults injected on this node.</summary>
 internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, CommonHeaders common)
 {
-    public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Faults", "faults", RequiredPermission.Faults).RequireNodeState(RequiredNodeState.None);
+        routes.MapGetAndHead("/v1/faults", HandleAsync)
+            .Describe<NodeFaults>("Show the faults injected on this node");
+        routes.MapPost("/v1/faults", HandleAsync)
+            .Describe<FaultsRequest, NodeFaults>("Inject faults on this node");
+        routes.MapDelete("/v1/faults", HandleAsync)
+            .Describe<NodeFaults>("Clear the faults on this node");
+    }
+
+    private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (host.Faults is not { } faults)
         {

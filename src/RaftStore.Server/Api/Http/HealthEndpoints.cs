@@ -15,8 +15,10 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
     private sealed record HealthCheck(string Name, Func<ValueTask<string?>> RunAsync);
 
     /// <summary>Maps each probe, and a subpath for each of its checks.</summary>
-    public void Map(IEndpointRouteBuilder routes)
+    public void Map(IEndpointRouteBuilder app)
     {
+        RouteGroupBuilder routes = app.MapApiGroup("Health", "readyz", RequiredPermission.None).AsProbe();
+
         // Liveness only means that the server responds. Liveness needs no other check: a failed node exits by itself, and restarting a node that is loading or
         // waiting would not help.
         HealthCheck[] live = [new("serializable_read", () => default)];
@@ -94,7 +96,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
 
     private string? CheckState() => !node.IsStarted ? node.PhaseDetail : node.Status.Loading is { } loading
         ? FormattableString.Invariant($"loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB")
-        : node.IsNewReadReplica ? "this read replica is still copying the store" : null;
+        : node.ReadReplicaProblem?.Detail;
 
     private async ValueTask<string?> CheckReadAsync() => !node.IsStarted
         ? node.PhaseDetail : OutcomeMapper.OfRead(await node.ConfirmReadAsync(ConfirmTimeoutMs))?.Detail;

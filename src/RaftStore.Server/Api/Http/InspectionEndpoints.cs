@@ -15,8 +15,24 @@ internal sealed class InspectionEndpoints(
     private const int DefaultLimit = 100;
     private const int MaxRanked = 20;
 
+    public void Map(IEndpointRouteBuilder app)
+    {
+        const string Prefix = "prefix prefix64 consistency";
+        RouteGroupBuilder routes = app.MapApiGroup("Inspection", "inspection", RequiredPermission.Authenticated);
+        routes.MapGet("/v1/prefixes", PrefixesAsync).RequirePermission(RequiredPermission.Keys)
+            .Describe<PrefixPage>("List the keys and prefixes one level below a prefix", $"{Prefix} limit cursor");
+        routes.MapGet("/v1/prefixes/largest", LargestAsync).RequirePermission(RequiredPermission.Keys)
+            .Describe<PrefixSizes>("Show the largest keys and prefixes below a prefix", Prefix);
+        routes.MapGet("/v1/locks", LocksAsync)
+            .Describe<LockList>("List the held locks with their waiters", $"{Prefix} limit");
+        routes.MapGet("/v1/traffic", TrafficAsync).RequirePermission(RequiredPermission.Metrics)
+            .Describe<TrafficReport>("Show this node's hottest keys and busiest clients");
+        routes.MapGet("/v1/events", EventsAsync).RequireNodeState(RequiredNodeState.None)
+            .Describe<ClusterEventList>("List the elections and membership changes that this node has seen");
+    }
+
     /// <summary>Handles <c>GET /v1/prefixes</c>.</summary>
-    public ValueTask<Problem?> PrefixesAsync(HttpContext context, ApiRequest request) =>
+    private ValueTask<Problem?> PrefixesAsync(HttpContext context, ApiRequest request) =>
         ReadAsync(context, request, ForPrefix | KvParameters.Limit | KvParameters.Cursor, (query, reader) =>
         {
             if (!Base64Url.IsValid(query.Cursor))
@@ -31,14 +47,14 @@ internal sealed class InspectionEndpoints(
         });
 
     /// <summary>Handles <c>GET /v1/prefixes/largest</c>.</summary>
-    public ValueTask<Problem?> LargestAsync(HttpContext context, ApiRequest request) => ReadAsync(context, request, ForPrefix, async (query, reader) =>
+    private ValueTask<Problem?> LargestAsync(HttpContext context, ApiRequest request) => ReadAsync(context, request, ForPrefix, async (query, reader) =>
     {
         PrefixUsage usage = await prefixes.MeasureAsync(reader, query.Prefix ?? [], context.RequestAborted);
         return common.WriteJson(context.Response, new PrefixSizes(usage.Revision, usage.Keys, usage.Bytes, [.. usage.Largest.Select(Describe)]));
     });
 
     /// <summary>Handles <c>GET /v1/locks</c>.</summary>
-    public ValueTask<Problem?> LocksAsync(HttpContext context, ApiRequest request) =>
+    private ValueTask<Problem?> LocksAsync(HttpContext context, ApiRequest request) =>
         ReadAsync(context, request, ForPrefix | KvParameters.Limit, (query, reader) =>
         {
             List<HeldLock> locks = HeldLocks.List(reader, query.Prefix ?? [], query.Limit, out bool more);
@@ -46,7 +62,7 @@ internal sealed class InspectionEndpoints(
         });
 
     /// <summary>Handles <c>GET /v1/traffic</c>.</summary>
-    public ValueTask<Problem?> TrafficAsync(HttpContext context, ApiRequest request)
+    private ValueTask<Problem?> TrafficAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
         {
@@ -64,7 +80,7 @@ internal sealed class InspectionEndpoints(
     }
 
     /// <summary>Handles <c>GET /v1/events</c>.</summary>
-    public ValueTask<Problem?> EventsAsync(HttpContext context, ApiRequest request) => new(QueryReader.ParseFlag(request.Target, known: null, out _)
+    private ValueTask<Problem?> EventsAsync(HttpContext context, ApiRequest request) => new(QueryReader.ParseFlag(request.Target, known: null, out _)
         ?? common.WriteJson(context.Response, new ClusterEventList(
         [
             .. node.Events.Select(one =>

@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.ObjectPool;
+using RaftStore.Contracts;
 using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
@@ -10,6 +11,7 @@ internal sealed class KvEndpoints
     /// <summary>How many request objects the pool keeps. The pool's size is roughly the expected number of concurrent requests.</summary>
     private const int MaxPooledRequests = 1024;
 
+    private readonly KvService _store;
     private readonly KvReadHandler _reads;
     private readonly KvListHandler _lists;
     private readonly KvWriteHandler _writes;
@@ -18,14 +20,38 @@ internal sealed class KvEndpoints
     /// <summary>Creates the handlers for the keys in <paramref name="store"/>.</summary>
     public KvEndpoints(KvService store, BodyReader bodies, CommonHeaders common)
     {
+        _store = store;
         _reads = new KvReadHandler(store, common);
         _lists = new KvListHandler(store, common);
         _writes = new KvWriteHandler(store, bodies, common);
         _pool = new DefaultObjectPool<KvRequest>(new KvRequestPoolPolicy(bodies, request => _pool!.Return(request)), MaxPooledRequests);
     }
 
+    public void Map(IEndpointRouteBuilder app)
+    {
+        const string Key = "key key64";
+        const string Bounds = "prefix prefix64 start start64 end end64";
+        const string Read = "encoding revision consistency min_revision max_staleness If-None-Match";
+        const string Write = "encoding prev If-Match If-None-Match";
+        RouteGroupBuilder routes = app.MapApiGroup("Keys", "range", RequiredPermission.Keys);
+        RouteGroupBuilder key = routes.MapGroup("").WithMetricName("key").WithPolicy(policy => policy with { RunsInline = true });
+        key.MapGetAndHead("/v1/kv/{**key}", HandleAsync)
+            .Describe<Contracts.KvItem>("Read a key: its raw value, or the item with Accept: application/json", Read, isRawByDefault: true);
+        key.MapPut("/v1/kv/{**key}", HandleAsync).WithBodyLimit(_store.CheckValueAsync)
+            .Describe<Stream, PutKeyResponse>("Write a key", $"{Write} ttl lease");
+        key.MapDelete("/v1/kv/{**key}", HandleAsync)
+            .Describe<DeleteResponse>("Delete a key", Write);
+
+        routes.MapGetAndHead("/v1/kv", HandleAsync)
+            .Describe<ListResponse>("List a range, or read the key in the query", $"{Bounds} limit cursor reverse keys_only count_only {Key} {Read}");
+        routes.MapPut("/v1/kv", HandleAsync).WithBodyLimit(_store.CheckValueAsync)
+            .Describe<Stream, PutKeyResponse>("Write the key in the query", $"{Key} {Write} ttl lease");
+        routes.MapDelete("/v1/kv", HandleAsync)
+            .Describe<DeleteResponse>("Delete a range, or the key in the query", $"{Bounds} {Key} {Write}");
+    }
+
     /// <summary>Returns the error to respond with, or null if the response has been written.</summary>
-    public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest received)
+    private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest received)
     {
         string method = context.Request.Method;
         bool isRead = HttpMethods.IsGet(method) || HttpMethods.IsHead(method);

@@ -10,16 +10,35 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
 {
     private const string MemberPrefix = "/v1/cluster/members/";
 
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Cluster", "members", RequiredPermission.Members).RequireNodeState(RequiredNodeState.Running);
+        routes.MapPost("/v1/cluster/members", AddAsync)
+            .Describe<AddMemberRequest, MemberChangeResponse>("Add a member as a learner", "force");
+        routes.MapPatch("/v1/cluster/members/{member}", ChangeAsync)
+            .Describe<UpdateMemberRequest, MemberChangeResponse>("Change a member's addresses", "force");
+        routes.MapDelete("/v1/cluster/members/{member}", ChangeAsync)
+            .Describe<MemberChangeResponse>("Remove a member", "force");
+        routes.MapPost("/v1/cluster/members/{member}/promote", PromoteAsync)
+            .Describe<MemberChangeResponse>("Promote a learner to a voter");
+        routes.MapPost("/v1/cluster/members/{member}/replace", ReplaceAsync)
+            .Describe<AddMemberRequest, MemberChangeResponse>("Replace a member in one joint change", "force");
+        routes.MapPost("/v1/cluster/members/{member}/repair", RepairAsync)
+            .Describe<Contracts.RepairProgress>("Repair a quarantined member", "trust");
+        routes.MapPost("/v1/cluster/transfer", TransferAsync).WithMetricName("transfer")
+            .Describe<TransferLeadershipRequest, TransferLeadershipResponse>("Transfer leadership");
+    }
+
     /// <summary>Adds a member.</summary>
-    public ValueTask<Problem?> AddAsync(HttpContext context, ApiRequest request) => AddAsync(context, request, NodeId.None);
+    private ValueTask<Problem?> AddAsync(HttpContext context, ApiRequest request) => AddAsync(context, request, NodeId.None);
 
     /// <summary>Replaces a voter with a new member.</summary>
-    public ValueTask<Problem?> ReplaceAsync(HttpContext context, ApiRequest request)
+    private ValueTask<Problem?> ReplaceAsync(HttpContext context, ApiRequest request)
         => members.Find(MemberIn(request.Target), out NodeId id, meansVoter: true) is { } unknown
             ? ValueTask.FromResult<Problem?>(unknown) : AddAsync(context, request, id);
 
     /// <summary>Changes a member's addresses, or removes it.</summary>
-    public async ValueTask<Problem?> ChangeAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> ChangeAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, "force", out bool force) is { } malformed)
         {
@@ -39,7 +58,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     }
 
     /// <summary>Promotes a learner to a voter.</summary>
-    public async ValueTask<Problem?> PromoteAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> PromoteAsync(HttpContext context, ApiRequest request)
     {
         NodeId id = NodeId.None;
         return QueryReader.ParseFlag(request.Target, known: null, out _) ?? members.Find(MemberIn(request.Target), out id)
@@ -47,7 +66,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     }
 
     /// <summary>Repairs a member. Returns 200 once the member is serving again, or 202 with the progress if the repair is still running.</summary>
-    public async ValueTask<Problem?> RepairAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> RepairAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, "trust", out bool trustsState) is { } malformed)
         {
@@ -74,7 +93,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     }
 
     /// <summary>Handles <c>POST /v1/cluster/transfer</c>.</summary>
-    public async ValueTask<Problem?> TransferAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> TransferAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
         {

@@ -6,8 +6,14 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>GET /metrics</c>: the server's instruments, for Prometheus. <c>docs/reference/metrics.md</c> lists them.</summary>
 internal sealed class MetricsEndpoint(PrometheusExporter exporter, CommonHeaders common)
 {
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Health", "metrics", RequiredPermission.Metrics).AsProbe();
+        routes.MapGetAndHead("/metrics", GetAsync);
+    }
+
     /// <summary>Responds to a scrape.</summary>
-    public ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
+    private ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
         common.Apply(context.Response);
         FixedLengthBody.Write(context.Response, PrometheusExporter.MediaType, Encoding.UTF8.GetBytes(exporter.Scrape()));

@@ -71,8 +71,14 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         .AddOpenApi(DocumentName, options => options.AddOperationTransformer(CompleteOperationAsync).CreateSchemaReferenceId = type =>
             type.Type.Assembly == typeof(ApiJson).Assembly ? OpenApiOptions.CreateDefaultSchemaReferenceId(type) : null);
 
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Help", "openapi", RequiredPermission.Authenticated).RequireNodeState(RequiredNodeState.None);
+        routes.MapGetAndHead("/openapi.json", GetAsync);
+    }
+
     /// <summary>Responds with the document.</summary>
-    public async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
         byte[] document = await _document.Value;
 #pragma warning restore VSTHRD011, VSTHRD003

@@ -13,8 +13,19 @@ internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonH
     /// exactly.</summary>
     private const long MaxLimit = 1L << 50;
 
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Quotas", "quotas", RequiredPermission.Settings);
+        routes.MapGet("/v1/quotas", ListAsync).RequirePermission(RequiredPermission.Authenticated)
+            .Describe<PrefixQuotaList>("List the quotas of prefixes with their usage", "consistency");
+        routes.MapPut("/v1/quotas", SetAsync)
+            .Describe<SetQuotaRequest, PrefixQuotaInfo>("Set the quota of a prefix", "prefix prefix64");
+        routes.MapDelete("/v1/quotas", DeleteAsync)
+            .Describe<PrefixQuotaInfo>("Delete the quota of a prefix", "prefix prefix64");
+    }
+
     /// <summary>Handles <c>GET</c>. An administrator sees every quota. A tenant sees a quota only if it may read or write the entire prefix.</summary>
-    public async ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request)
     {
         if (ReadQuery.Parse(request.Target, showsKeys: false, out ReadQuery query) is { } malformed)
         {
@@ -35,7 +46,7 @@ internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonH
     }
 
     /// <summary>Handles <c>PUT</c>.</summary>
-    public async ValueTask<Problem?> SetAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> SetAsync(HttpContext context, ApiRequest request)
     {
         if (ParsePrefix(request, out byte[] prefix) is { } malformed)
         {
@@ -53,7 +64,7 @@ internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonH
     }
 
     /// <summary>Handles <c>DELETE</c>.</summary>
-    public async ValueTask<Problem?> DeleteAsync(HttpContext context, ApiRequest request) =>
+    private async ValueTask<Problem?> DeleteAsync(HttpContext context, ApiRequest request) =>
         ParsePrefix(request, out byte[] prefix) ?? await ChangeAsync(context, request, new SetQuotaCommand(prefix));
 
     private static PrefixQuotaInfo Describe(PrefixQuota quota)

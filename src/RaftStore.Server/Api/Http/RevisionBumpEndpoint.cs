@@ -6,7 +6,14 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>POST /v1/revision/bump</c>: raises the revision above that of another store, so that clients can migrate from that store.</summary>
 internal sealed class RevisionBumpEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
-    public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "bump", RequiredPermission.Settings);
+        routes.MapPost("/v1/revision/bump", HandleAsync)
+            .Describe<BumpRevisionRequest, CompactResponse>("Continue above a revision");
+    }
+
+    private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
         {

@@ -6,7 +6,16 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>/v1/cluster/settings</c>: shows the cluster's settings, and changes several of them at once.</summary>
 internal sealed class SettingsEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
-    public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "settings", RequiredPermission.Settings);
+        routes.MapGetAndHead("/v1/cluster/settings", HandleAsync)
+            .Describe<Dictionary<string, JsonElement>>("Read the replicated settings", "consistency");
+        routes.MapPatch("/v1/cluster/settings", HandleAsync)
+            .Describe<Dictionary<string, JsonElement>, Dictionary<string, JsonElement>>("Change replicated settings atomically");
+    }
+
+    private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (!HttpMethods.IsPatch(context.Request.Method))
         {

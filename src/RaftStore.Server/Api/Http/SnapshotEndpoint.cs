@@ -16,8 +16,15 @@ internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, 
     /// rate, sending 1 GiB takes 4.5 hours.</summary>
     private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 64 << 10, gracePeriod: TimeSpan.FromSeconds(10));
 
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "snapshot", RequiredPermission.Snapshot);
+        routes.MapGetAndHead("/v1/snapshot", GetAsync)
+            .Describe<Stream>("Download a backup", "consistency");
+    }
+
     /// <summary>Handles <c>GET</c> and <c>HEAD</c>.</summary>
-    public async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
         => TryParse(request.Target, out bool isStale) ?? await backups.SendAsync(request.Call, isStale, captured => SendAsync(context, captured));
 
     private static Problem? TryParse(RequestTarget target, out bool isStale)

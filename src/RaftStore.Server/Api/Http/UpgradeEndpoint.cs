@@ -7,7 +7,14 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>POST /v1/cluster/finalize</c>: ends a rolling upgrade.</summary>
 internal sealed class UpgradeEndpoint(UpgradeService upgrades, BodyReader bodies, CommonHeaders common)
 {
-    public async ValueTask<Problem?> FinalizeAsync(HttpContext context, ApiRequest request)
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Cluster", "members", RequiredPermission.Members);
+        routes.MapPost("/v1/cluster/finalize", FinalizeAsync)
+            .Describe<FinalizeUpgradeRequest, FinalizeUpgradeResponse>("Finalize a rolling upgrade");
+    }
+
+    private async ValueTask<Problem?> FinalizeAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
         {

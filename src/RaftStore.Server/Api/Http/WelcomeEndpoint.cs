@@ -20,7 +20,13 @@ internal sealed class WelcomeEndpoint(CommonHeaders common, ServerSettings setti
 
         """);
 
-    public ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Help", "welcome", RequiredPermission.Authenticated).RequireNodeState(RequiredNodeState.None);
+        routes.MapGetAndHead("/", GetAsync).WithPolicy(policy => policy with { IsUnmetered = true });
+    }
+
+    private ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
         common.Apply(context.Response);
         FixedLengthBody.Write(context.Response, "text/plain; charset=utf-8", _text);

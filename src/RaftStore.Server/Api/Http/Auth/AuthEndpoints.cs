@@ -19,17 +19,56 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         return QueryReader.ParseFlag(request.Target, known: null, out _) ?? (auth.Knows(name) ? null : AuthJson.CheckName(name));
     }
 
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Auth", "auth", RequiredPermission.Auth);
+        routes.MapGetAndHead("/v1/auth", StatusAsync).RequirePermission(RequiredPermission.None)
+            .Describe<AuthStatus>("Show whether authentication is enabled");
+        routes.MapPost("/v1/auth/enable", (context, request) => SwitchAsync(context, request, isOn: true))
+            .Describe<AuthStatus>("Enable authentication");
+        routes.MapPost("/v1/auth/disable", (context, request) => SwitchAsync(context, request, isOn: false))
+            .Describe<AuthStatus>("Disable authentication");
+        routes.MapPost("/v1/auth/login", LogInAsync).RequirePermission(RequiredPermission.None).WithMetricName("login")
+            .Describe<LoginRequest, NewTokenResponse>("Exchange a password for a token");
+
+        routes.MapGetAndHead("/v1/auth/users", ListUsersAsync)
+            .Describe<UserList>("List the users");
+        RouteGroupBuilder user = routes.MapGroup("").RequirePermission(RequiredPermission.Auth | RequiredPermission.OrSelf);
+        user.MapGetAndHead("/v1/auth/users/{name}", HandleUserAsync)
+            .Describe<UserInfo>("Read a user");
+        user.MapPut("/v1/auth/users/{name}", HandleUserAsync)
+            .Describe<PutUserRequest, NameResponse>("Create or change a user", "If-Match If-None-Match");
+        user.MapDelete("/v1/auth/users/{name}", HandleUserAsync)
+            .Describe<NameResponse>("Delete a user");
+
+        routes.MapGetAndHead("/v1/auth/roles", ListRolesAsync)
+            .Describe<RoleList>("List the roles");
+        routes.MapGetAndHead("/v1/auth/roles/{name}", HandleRoleAsync)
+            .Describe<RoleInfo>("Read a role");
+        routes.MapPut("/v1/auth/roles/{name}", HandleRoleAsync)
+            .Describe<PutRoleRequest, NameResponse>("Create or change a role");
+        routes.MapDelete("/v1/auth/roles/{name}", HandleRoleAsync)
+            .Describe<NameResponse>("Delete a role");
+
+        routes.MapGetAndHead("/v1/auth/tokens", HandleTokensAsync)
+            .Describe<TokenList>("List the tokens");
+        routes.MapPost("/v1/auth/tokens", HandleTokensAsync)
+            .Describe<CreateTokenRequest, NewTokenResponse>("Create a token for a machine");
+        routes.MapDelete("/v1/auth/tokens/{name}", DeleteTokenAsync)
+            .Describe<NameResponse>("Delete a token");
+    }
+
     /// <summary>Handles <c>GET /v1/auth</c>.</summary>
-    public ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => ValueTask.FromResult(
+    private ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => ValueTask.FromResult(
         QueryReader.ParseFlag(request.Target, known: null, out _) ?? Write(context, new AuthStatus(auth.IsEnabled)));
 
     /// <summary>Handles <c>POST /v1/auth/enable</c> and <c>/disable</c>.</summary>
-    public async ValueTask<Problem?> SwitchAsync(HttpContext context, ApiRequest request, bool isOn) =>
+    private async ValueTask<Problem?> SwitchAsync(HttpContext context, ApiRequest request, bool isOn) =>
         QueryReader.ParseFlag(request.Target, known: null, out _) ?? await auth.SwitchAsync(request.Call, isOn)
         ?? Write(context, new AuthStatus(isOn));
 
     /// <summary>Handles <c>POST /v1/auth/login</c>.</summary>
-    public async ValueTask<Problem?> LogInAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> LogInAsync(HttpContext context, ApiRequest request)
     {
         (LoginRequest body, Problem? malformed) = await ReadAsync<LoginRequest>(context, request);
         if (malformed is not null)
@@ -42,14 +81,14 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     }
 
     /// <summary>Handles <c>GET /v1/auth/users</c>.</summary>
-    public async ValueTask<Problem?> ListUsersAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> ListUsersAsync(HttpContext context, ApiRequest request)
     {
         (AuthView? rules, Problem? refused) = await ReadAsync(request);
         return refused ?? Write(context, new UserList([.. rules!.Accounts.Where(account => !account.IsToken).Select(AuthJson.ToUserInfo)]));
     }
 
     /// <summary>Handles <c>/v1/auth/users/{name}</c>.</summary>
-    public async ValueTask<Problem?> HandleUserAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> HandleUserAsync(HttpContext context, ApiRequest request)
     {
         if (NameIn(request, out string name) is { } malformed)
         {
@@ -75,14 +114,14 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     }
 
     /// <summary>Handles <c>GET /v1/auth/roles</c>.</summary>
-    public async ValueTask<Problem?> ListRolesAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> ListRolesAsync(HttpContext context, ApiRequest request)
     {
         (AuthView? rules, Problem? refused) = await ReadAsync(request);
         return refused ?? Write(context, new RoleList([.. rules!.Roles.Select(AuthJson.ToRoleInfo)]));
     }
 
     /// <summary>Handles <c>/v1/auth/roles/{name}</c>.</summary>
-    public async ValueTask<Problem?> HandleRoleAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> HandleRoleAsync(HttpContext context, ApiRequest request)
     {
         if (NameIn(request, out string name) is { } malformed)
         {
@@ -117,7 +156,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     }
 
     /// <summary>Handles <c>/v1/auth/tokens</c>.</summary>
-    public async ValueTask<Problem?> HandleTokensAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> HandleTokensAsync(HttpContext context, ApiRequest request)
     {
         if (!HttpMethods.IsPost(context.Request.Method))
         {
@@ -137,7 +176,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     }
 
     /// <summary>Handles <c>DELETE /v1/auth/tokens/{name}</c>.</summary>
-    public async ValueTask<Problem?> DeleteTokenAsync(HttpContext context, ApiRequest request) => NameIn(request, out string name)
+    private async ValueTask<Problem?> DeleteTokenAsync(HttpContext context, ApiRequest request) => NameIn(request, out string name)
         ?? await RemoveAsync(context, request, rules => rules.FindToken(name), new Problem(ProblemType.TokenNotFound, $"There is no token '{name}'."));
 
     private async ValueTask<Problem?> RemoveAsync(HttpContext context, ApiRequest request, Func<AuthView, AuthRecord?> find, Problem missing)

@@ -21,8 +21,16 @@ internal sealed class DashboardFiles(CommonHeaders common)
     private readonly Lazy<Dictionary<string, string>> _tags = new(() => typeof(DashboardFiles).Assembly.GetManifestResourceNames()
         .Where(name => name.StartsWith(Prefix, StringComparison.Ordinal)).ToDictionary(name => name, TagOf, StringComparer.Ordinal));
 
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Dashboard", "ui", RequiredPermission.None).RequireNodeState(RequiredNodeState.None)
+            .WithPolicy(policy => policy with { IsUnmetered = true });
+        routes.MapGetAndHead("/ui", RedirectAsync);
+        routes.MapGetAndHead("/ui/{**file}", GetAsync);
+    }
+
     /// <summary>Handles <c>GET /ui</c>. The redirect uses a relative URL, so it also works behind a proxy that adds a path prefix.</summary>
-    public ValueTask<Problem?> RedirectAsync(HttpContext context, ApiRequest request)
+    private ValueTask<Problem?> RedirectAsync(HttpContext context, ApiRequest request)
     {
         common.Apply(context.Response);
         context.Response.Redirect("ui/");
@@ -31,7 +39,7 @@ internal sealed class DashboardFiles(CommonHeaders common)
     }
 
     /// <summary>Handles <c>GET /ui/FILE</c>.</summary>
-    public async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
         string name = request.Target.Path is Prefix ? Prefix + "index.html" : request.Target.Path.ToString();
         if (!_tags.Value.TryGetValue(name, out string? tag))

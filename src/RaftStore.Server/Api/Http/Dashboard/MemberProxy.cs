@@ -29,8 +29,16 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
     private HttpClient? _client;
     private TlsCredentials? _certificates;
 
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Dashboard", "ui", RequiredPermission.Authenticated).RequireNodeState(RequiredNodeState.None);
+        routes.MapGet("/ui/proxy/{member}/{**path}", ForwardAsync);
+        routes.MapPost("/ui/proxy/{member}/{**path}", ForwardAsync);
+        routes.MapDelete("/ui/proxy/{member}/{**path}", ForwardAsync);
+    }
+
     /// <summary>Forwards a request, and responds with the member's status code and body.</summary>
-    public async ValueTask<Problem?> ForwardAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> ForwardAsync(HttpContext context, ApiRequest request)
     {
         string[] parts = request.Target.Path[Prefix.Length..].ToString().Split('/', 2);
         (string id, string path, string method) = (parts[0], parts[1], context.Request.Method);

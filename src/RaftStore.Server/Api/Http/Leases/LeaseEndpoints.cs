@@ -12,16 +12,25 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
 {
     private const string Prefix = "/v1/leases/";
 
-    /// <summary>Handles a request for <c>/v1/leases</c>.</summary>
-    public ValueTask<Problem?> HandleAllAsync(HttpContext context, ApiRequest request)
-        => HttpMethods.IsPost(context.Request.Method) ? GrantAsync(context, request) : ListAsync(context, request);
-
-    /// <summary>Handles a request for <c>/v1/leases/LEASE</c>.</summary>
-    public ValueTask<Problem?> HandleOneAsync(HttpContext context, ApiRequest request)
-        => HttpMethods.IsDelete(context.Request.Method) ? RevokeAsync(context, request) : GetAsync(context, request);
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Leases", "leases", RequiredPermission.Authenticated);
+        routes.MapGet("/v1/leases", ListAsync)
+            .Describe<LeaseList>("List the leases", "limit consistency");
+        routes.MapPost("/v1/leases", GrantAsync)
+            .Describe<GrantLeaseRequest, LeaseInfo>("Grant a lease");
+        routes.MapGet("/v1/leases/{lease}", GetAsync)
+            .Describe<LeaseInfo>("Read a lease", "keys limit encoding consistency");
+        routes.MapDelete("/v1/leases/{lease}", RevokeAsync)
+            .Describe<DeleteResponse>("Revoke a lease and delete its keys");
+        routes.MapPost("/v1/leases/{lease}/keepalive", KeepAliveAsync).WithMetricName("keepalive")
+            .Describe<LeaseInfo>("Renew a lease");
+        routes.MapPost("/v1/sessions", OpenSessionAsync).WithMetricName("sessions")
+            .Describe<LeaseInfo>("Open a session for idempotency keys");
+    }
 
     /// <summary>Handles <c>POST /v1/leases/LEASE/keepalive</c>.</summary>
-    public async ValueTask<Problem?> KeepAliveAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> KeepAliveAsync(HttpContext context, ApiRequest request)
     {
         if ((ParseId(request.Target, out long id) ?? QueryReader.ParseFlag(request.Target, known: null, out _)) is { } malformed)
         {
@@ -33,7 +42,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
     }
 
     /// <summary>Handles <c>POST /v1/sessions</c>. A session is a lease whose TTL equals the retention time for the results of idempotent writes.</summary>
-    public async ValueTask<Problem?> OpenSessionAsync(HttpContext context, ApiRequest request)
+    private async ValueTask<Problem?> OpenSessionAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
         {

@@ -12,7 +12,18 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
     /// <summary>The longest that one request may long-poll for a lock, in milliseconds. To wait longer, the client polls again.</summary>
     private const long MaxPollMs = 600_000;
 
-    public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Locks", "locks", RequiredPermission.Keys);
+        routes.MapGet("/v1/locks/{**name}", HandleAsync).AsLongRunning()
+            .Describe<LockInfo>("Show who holds a lock, or wait until a detached claim holds it", "consistency lease wait");
+        routes.MapPost("/v1/locks/{**name}", HandleAsync).AsLongRunning()
+            .Describe<AcquireLockRequest, LockInfo>("Acquire a lock");
+        routes.MapDelete("/v1/locks/{**name}", HandleAsync)
+            .Describe<NameResponse>("Release a lock", "token");
+    }
+
+    private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (!LockNames.TryDecode(request.Target.Path[Prefix.Length..], out string name))
         {

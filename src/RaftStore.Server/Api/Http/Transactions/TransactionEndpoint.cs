@@ -1,6 +1,5 @@
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 
@@ -9,7 +8,16 @@ namespace RaftStore.Server.Api.Http.Transactions;
 /// <summary><c>POST /v1/txn</c>: atomically evaluates the comparisons and runs the success or failure branch.</summary>
 internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
-    public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Keys", "txn", RequiredPermission.Keys);
+
+        // In base64, a body is a third longer than its content.
+        routes.MapPost("/v1/txn", HandleAsync).WithBodyLimit(bytes => store.CheckTransactionAsync(bytes / 4 * 3))
+            .Describe<Contracts.TransactionRequest, TransactionResponse>("Compare, then apply one of two lists of operations atomically", "explain");
+    }
+
+    private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, "explain", out bool explains) is { } malformed)
         {

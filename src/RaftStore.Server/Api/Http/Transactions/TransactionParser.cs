@@ -1,6 +1,5 @@
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 

@@ -17,7 +17,15 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
 
     private const int MaxProgressMs = 600_000;
 
-    public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request) =>
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("Keys", "watch", RequiredPermission.Keys);
+        routes.MapGet("/v1/watch", HandleAsync).AsLongRunning()
+            .Describe<Contracts.WatchMessage>("Watch for changes. The schema is that of an event's data",
+                "key key64 prefix prefix64 start start64 end end64 from_revision prev keys_only filter encoding progress Last-Event-ID", "text/event-stream");
+    }
+
+    private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request) =>
         (Parse(context.Request.Headers, request, out WatchQuery? query, out long? after, out TimeSpan progress)
             ?? SlowClientLimiter.Check(context)) is { } refused
             ? new(refused) : SendAsync(context, watches.WatchAsync(request.Call, query!, after), progress);

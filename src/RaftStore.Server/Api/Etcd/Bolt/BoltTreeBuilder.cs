@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace RaftStore.Server.Api.Etcd.Backups;
+namespace RaftStore.Server.Api.Etcd.Bolt;
 
 /// <summary>Builds one level of a bucket's B+tree from keys in ascending order. Only one page is kept in memory. A full page is written to the file,
 /// and its first key is added to the level above.</summary>

@@ -1,4 +1,4 @@
-namespace RaftStore.Kv.Commands.Transactions;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>The operations of one branch of a transaction, in order. Each operation sees the writes of the earlier operations.</summary>
 public sealed class KvOperations

@@ -3,7 +3,7 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv.Commands.Transactions;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Checks a transaction's net effect against the prefix quotas, before anything changes. The order of operations matters only if several change the
 /// same key.</summary>

@@ -2,7 +2,7 @@ using System.Collections;
 using System.Runtime.CompilerServices;
 using RaftStore.Kv.Mvcc;
 
-namespace RaftStore.Kv.Commands.Transactions;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>The executed branch of a transaction. All comparisons, including nested ones, see the state before the transaction.</summary>
 internal sealed class TransactionBranch(TransactionPlan plan)

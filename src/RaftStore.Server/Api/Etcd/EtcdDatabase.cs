@@ -1,9 +1,10 @@
 using System.Buffers.Binary;
 using RaftStore.Etcd;
 using RaftStore.Kv;
+using RaftStore.Server.Api.Etcd.Bolt;
 using Row = (byte[] Key, byte[] Value);
 
-namespace RaftStore.Server.Api.Etcd.Backups;
+namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Writes the store's keys and leases as an etcd database file, compacted at the store's revision (ADR 24).</summary>
 internal static class EtcdDatabase

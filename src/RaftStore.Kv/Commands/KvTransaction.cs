@@ -1,4 +1,4 @@
-namespace RaftStore.Kv.Commands.Transactions;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>A list of comparisons and two branches. The success branch runs if all comparisons hold; otherwise the failure branch runs. The chosen branch is
 /// applied atomically, in one revision.</summary>

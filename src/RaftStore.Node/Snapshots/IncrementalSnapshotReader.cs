@@ -7,7 +7,7 @@ namespace RaftStore.Node.Snapshots;
 /// <param name="reader">The file; this object owns it.</param>
 /// <param name="loader">Receives the content.</param>
 /// <param name="pieceBytes">Bytes to read in one step.</param>
-internal sealed class SnapshotScan(SnapshotFileReader reader, KvSnapshotLoader loader, int pieceBytes)
+internal sealed class IncrementalSnapshotReader(SnapshotFileReader reader, KvSnapshotLoader loader, int pieceBytes)
 {
     /// <summary>Bytes of content read so far.</summary>
     public long DoneBytes { get; private set; }

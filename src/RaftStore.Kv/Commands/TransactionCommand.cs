@@ -3,7 +3,7 @@ using RaftStore.Kv.Auth;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 
-namespace RaftStore.Kv.Commands.Transactions;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Executes a <see cref="KvTransaction"/>.</summary>
 internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>

@@ -2,7 +2,7 @@ using System.Globalization;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.State;
 
-namespace RaftStore.Kv.Commands.Transactions;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>One operation of a decoded transaction.</summary>
 /// <param name="Command">The operation's encoded command.</param>

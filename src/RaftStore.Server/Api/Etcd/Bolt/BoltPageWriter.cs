@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using RaftStore.Storage.Snapshots;
 
-namespace RaftStore.Server.Api.Etcd.Backups;
+namespace RaftStore.Server.Api.Etcd.Bolt;
 
 /// <summary>Writes the pages of a bbolt file (etcd's database format) sequentially.</summary>
 /// <remarks>Numbers are little-endian. Content that does not fit into one page continues in overflow pages, which have no header.

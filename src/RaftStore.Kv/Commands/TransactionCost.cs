@@ -4,7 +4,7 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
-namespace RaftStore.Kv.Commands.Transactions;
+namespace RaftStore.Kv.Commands;
 
 /// <summary>Chooses a transaction's branch, and computes how much the branch would write, delete and return. Everything is checked against the limits before
 /// anything changes.</summary>

@@ -5,7 +5,7 @@ using RaftStore.Node;
 using RaftStore.Services.Backup;
 using RaftStore.Storage.Snapshots;
 
-namespace RaftStore.Server.Api.Etcd.Backups;
+namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Serves <c>etcdctl snapshot save</c>. Both etcd and RaftStore can restore the file. <see cref="EmbeddedSnapshot"/> describes the format.</summary>
 internal sealed class EtcdSnapshotService(NodeService node, BackupService backups, EtcdMaintenanceService maintenance)
