@@ -24,7 +24,7 @@ public sealed class MemoryAtStartTests(ITestOutputHelper output)
     /// <summary>How much of it the node misses: more than the others keep in memory for it.</summary>
     private static readonly int Missed = IsFull ? 110 : 75;
 
-    private static readonly string[] Runner = ["env", string.Create(CultureInfo.InvariantCulture, $"DOTNET_GCHeapHardLimit=0x{LimitBytes:x}")];
+    private static readonly string[] Runner = ["env", string.Create(CultureInfo.InvariantCulture, $"DOTNET_GCHeapHardLimit={LimitBytes:x}")];
 
     // Long elections, because this tests memory and not the speed of the machine. The others drop their log while the node is away, so that it needs
     // a snapshot.

@@ -54,7 +54,7 @@ public sealed class PeerPortTests
     {
         using var cluster = new TestCluster(1);
         TestNode node = cluster.Nodes[0];
-        node.Start(["env", "DOTNET_GCHeapHardLimit=0x10000000"]);
+        node.Start(["env", "DOTNET_GCHeapHardLimit=10000000"]);
         await cluster.AllReadyAsync();
         ulong id = await ClusterIdAsync(node);
         long before = await HeapBytesAsync(node);

@@ -19,7 +19,7 @@ public sealed class SlowClientLimiterTests
         // Long elections, because this tests memory and not the speed of the machine.
         using var cluster = new TestCluster(1, "--heartbeat-interval", "200ms", "--election-timeout-min", "8s", "--election-timeout-max", "10s");
         TestNode node = cluster.Nodes[0];
-        node.Start(["env", "DOTNET_GCHeapHardLimit=0x10000000"]);
+        node.Start(["env", "DOTNET_GCHeapHardLimit=10000000"]);
         await cluster.AllReadyAsync();
         long term = await cluster.TermAsync();
         await cluster.PutAsync(node, "short", new string('s', 30_000));

@@ -7,7 +7,8 @@ namespace RaftStore.Etcd.Tests;
 /// <summary>Requests that once ran a node out of memory or deposed a leader, on real processes with a heap limit of 256 MiB: a quota of 96 MiB.</summary>
 public sealed class MemoryCaseTests : IDisposable
 {
-    private static readonly string[] Runner = ["env", "DOTNET_GCHeapHardLimit=0x10000000"];
+    // Hexadecimal. The native build ignores a value that starts with 0x.
+    private static readonly string[] Runner = ["env", "DOTNET_GCHeapHardLimit=10000000"];
 
     // Long timeouts, because this tests memory and not the speed of the machine.
     private static readonly string[] Settings = ["--request-timeout", "50s", "--election-timeout-min", "3s", "--election-timeout-max", "4s"];
