@@ -133,8 +133,10 @@ public sealed class NodeRuntimeTests
         Assert.True(machine.HasFailed.Wait(Limit));
         StorageIoException failure = Assert.IsType<StorageIoException>(Assert.Single(machine.Failures));
         Assert.Equal("fdatasync", failure.Operation);
-        Assert.False(write.IsCompleted);
         machine.Stop(1000);
+
+        // The write may have an error as its outcome: the sync of the leader's first entries can fail before the write is queued.
+        Assert.False(write.IsCompleted && (await write).Certainty == WriteCertainty.Applied);
         Assert.Single(machine.Failures);
     }
 
