@@ -136,6 +136,17 @@ public sealed class ScriptFailureTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Up_BadTimeout_IsRefusedBeforeAnythingChanges()
+    {
+        using Process process = Start(_basePort, ["up"], timeout: "soon");
+        string said = await process.StandardError.ReadToEndAsync();
+        await process.WaitForExitAsync();
+
+        Assert.Contains("KVCTL_TIMEOUT", said, StringComparison.Ordinal);
+        Assert.Equal((2, false), (process.ExitCode, Directory.Exists(_directory)));
+    }
+
+    [Fact]
     public async Task Up_DataDirIsAFile_SaysSo()
     {
         await File.WriteAllTextAsync(_directory, "");
@@ -207,7 +218,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         return (process.ExitCode, output + await errors);
     }
 
-    private Process Start(int basePort, string[] arguments, string? nodeAddress = null, string? directory = null)
+    private Process Start(int basePort, string[] arguments, string? nodeAddress = null, string? directory = null, string timeout = "2m")
     {
         string script = Path.Combine(ServerProgram.RepositoryRoot, "scripts", "cluster.sh");
 
@@ -222,7 +233,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
                 ["BASE_PORT"] = basePort.ToString(CultureInfo.InvariantCulture),
                 ["RAFTSTORE_NODE_ADDRESS"] = nodeAddress,
                 ["RAFTSTORE"] = _server,
-                ["KVCTL_TIMEOUT"] = "2m",
+                ["KVCTL_TIMEOUT"] = timeout,
             },
         };
         return Process.Start(start)!;

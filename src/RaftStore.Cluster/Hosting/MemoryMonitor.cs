@@ -69,9 +69,9 @@ internal sealed class MemoryMonitor : IDisposable
     /// <summary>Warns once for each quota that a read replica cannot hold. A voter lowers the quota instead.</summary>
     private void WarnIfTooSmall()
     {
-        NodeStatus status = _replica.Status;
-        if (_replica.View?.Limits.EffectiveQuotaBytes is { } quota && quota > _budget.QuotaBytes && quota != _warnedQuotaBytes
-            && status.AppliedConfiguration.IsReadReplica(status.Id))
+        // The quota is known once the replica has caught up, and the leader has derived a quota from the voters' memory.
+        if (_replica is { Status: { FreshAsOfMs: >= 0 } status, View.Limits: { MemoryQuotaBytes: not KvLimits.None, EffectiveQuotaBytes: var quota } }
+            && quota > _budget.QuotaBytes && quota != _warnedQuotaBytes && status.AppliedConfiguration.IsReadReplica(status.Id))
         {
             _warnedQuotaBytes = quota;
             NodeLog.ReadReplicaTooSmall(_log, _budget.QuotaBytes, quota);
@@ -106,7 +106,7 @@ internal sealed class MemoryMonitor : IDisposable
         NodeStatus status = _replica.Status;
         if (_isLow && status.Configuration.IsReadReplica(status.Id))
         {
-            NodeLog.ReadReplicaMemoryLow(_log, usedBytes, _budget.TotalBytes, status.Term, status.AppliedIndex);
+            NodeLog.ReadReplicaMemoryLow(_log, usedBytes, _budget.QuotaBytes, status.Term, status.AppliedIndex);
         }
         else if (_isLow)
         {

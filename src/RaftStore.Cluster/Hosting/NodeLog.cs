@@ -136,7 +136,7 @@ internal static partial class NodeLog
     public static partial void CannotLeave(ILogger log, RaftStore.Node.AdminResult result);
 
     [LoggerMessage(2373, LogLevel.Error,
-        "This read replica is short of memory: {UsedBytes} bytes of data are too many for a --max-memory of {LimitBytes} (term {Term}, applied index "
+        "This read replica is short of memory: it holds {UsedBytes} bytes of data, and has space for {LimitBytes} (term {Term}, applied index "
         + "{AppliedIndex}). It receives no changes, and refuses requests. Restart it with as much --max-memory as the voters have")]
     public static partial void ReadReplicaMemoryLow(ILogger log, long usedBytes, long limitBytes, long term, long appliedIndex);
 
@@ -144,6 +144,11 @@ internal static partial class NodeLog
         "This read replica has memory for {LimitBytes} bytes of keys and history, but the cluster's quota is {QuotaBytes}. It stops serving if the store "
         + "outgrows it. Give it as much --max-memory as the voters have, or lower the setting quotaBytes")]
     public static partial void ReadReplicaTooSmall(ILogger log, long limitBytes, long quotaBytes);
+
+    [LoggerMessage(2375, LogLevel.Error,
+        "The disk of {Directory} is nearly full (durable index {DurableIndex}, term {Term}). This read replica receives no changes, and refuses requests. "
+        + "Enlarge that disk, or free space on it")]
+    public static partial void ReadReplicaDiskFull(ILogger log, string directory, long durableIndex, long term);
 
     [LoggerMessage(2308, LogLevel.Information, "Transferring leadership before stopping: {Result} (member {Member})")]
     public static partial void TransferredLeadership(ILogger log, RaftStore.Node.AdminResult result, RaftStore.Raft.NodeId member);

@@ -229,6 +229,10 @@ internal sealed class StatusLogger : IDisposable
         {
             NodeLog.LogSpaceRecovered(_log, now.DurableIndex, now.Term);
         }
+        else if (now.Configuration.IsReadReplica(now.Id))
+        {
+            NodeLog.ReadReplicaDiskFull(_log, _directory, now.DurableIndex, now.Term);
+        }
         else if (now.DiskShortage is { } shortage)
         {
             NodeLog.SnapshotSpaceExhausted(_log, _directory, shortage.FreeBytes >> 20, shortage.NeededBytes >> 20, now.DurableIndex, now.Term);

@@ -38,6 +38,7 @@ internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node
             ({ Divergence: not null }, RequiredNodeState.Serving) => OutcomeMapper.Diverged(),
             ({ Loading: not null }, RequiredNodeState.Serving) => OutcomeMapper.Loading(),
             (_, RequiredNodeState.Serving) when node.ReadReplicaProblem is { } problem => problem,
+            (_, RequiredNodeState.Running) when node.IsSuspended => node.ReadReplicaProblem,
             _ => isStopping && !policy.IsEtcd ? OutcomeMapper.ShuttingDown() : null,
         };
     }

@@ -46,7 +46,7 @@ internal sealed class SimulatedWatcher
         long nowUs = _world.Events.NowUs;
         if (machine.Replica!.View is null && _random.OneIn(2))
         {
-            // Move the watcher to a machine that is loading a snapshot. Random moves alone would rarely test a watch during a snapshot load.
+            // Move the watcher to a machine that is loading a snapshot. A machine chosen at random is rarely loading one.
             (_machine, _last) = (machine, (machine, machine.Incarnation, machine.Replica.Snapshots.Installed));
         }
 

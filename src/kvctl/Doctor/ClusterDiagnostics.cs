@@ -30,6 +30,7 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
             .OfType<long>().Distinct()];
         NodeDiagnostics[] nodes = await Task.WhenAll(reachable.Select(async row => new NodeDiagnostics(row.Name ?? row.Address!, row.Endpoint!, row.Status!)
         {
+            IsReadReplica = row.Member?.ReadReplica == true,
             Hashes = [.. (await ReadHashesAsync(reader, row.Endpoint!, indexes, cancellationToken)).Append(row.Status!.StateHash).OfType<NodeStateHash>()],
             Clock = await ReadClockAsync(reader, row.Endpoint!, cancellationToken),
             Backups = await reader.GetAsync(row.Endpoint!, "/v1/backups", ApiJson.Default.BackupStatus, cancellationToken),
@@ -66,6 +67,8 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
 /// <summary>The data collected from one reachable member.</summary>
 internal sealed record NodeDiagnostics(string Name, Uri Endpoint, NodeStatus Status)
 {
+    public required bool IsReadReplica { get; init; }
+
     /// <summary>The member's state hashes at a few applied indexes.</summary>
     public required IReadOnlyList<NodeStateHash> Hashes { get; init; }
 

@@ -116,7 +116,7 @@ internal static class NodeChecks
         const string ReplicaAdvice = "Restart it with as much --max-memory as the voters have.";
         foreach (NodeDiagnostics node in cluster.Nodes.Where(node => node.Status.HasMemory == false))
         {
-            yield return IsReadReplica(node)
+            yield return node.IsReadReplica
                 ? Finding.Error($"The read replica {node.Name} is short of memory. It receives no changes, and refuses requests.", ReplicaAdvice, node.Name)
                 : Finding.Error($"{node.Name} is short of memory. As leader, it refuses puts.", Advice, node.Name);
         }
@@ -134,12 +134,14 @@ internal static class NodeChecks
                 "Give all voters the same --max-memory.", least.Name);
         }
 
-        long smallestVoter = nodes.Where(node => node.Status.Role != "learner").Select(Budget).FirstOrDefault();
-        foreach (NodeDiagnostics node in nodes.Where(node => IsReadReplica(node) && node.Status.HasMemory != false && Budget(node) < smallestVoter * 0.9))
+        foreach (NodeDiagnostics node in nodes.Where(node => node.IsReadReplica && node.Status.HasMemory != false))
         {
-            yield return Finding.Warning(
-                $"The read replica {node.Name} has a memory budget of {Size(Budget(node))}, but the smallest voter has {Size(smallestVoter)}. "
-                + "It stops serving if the store outgrows it.", ReplicaAdvice, node.Name);
+            if (node.Status is { Memory.MaxQuotaBytes: { } fits, Quota.LimitBytes: var quota } && fits < quota * HighUse)
+            {
+                yield return Finding.Warning(
+                    $"The read replica {node.Name} has memory for {Size(fits)} of keys and history, but the quota is {Size(quota)}. "
+                    + "It stops serving if the store outgrows it.", ReplicaAdvice, node.Name);
+            }
         }
 
         if (nodes.MaxBy(Share) is { } fullest)
@@ -147,7 +149,6 @@ internal static class NodeChecks
             yield return Finding.Ok($"{Use(fullest)} No member is closer to its limit.");
         }
 
-        bool IsReadReplica(NodeDiagnostics node) => cluster.View.Rows.Any(row => row.Name == node.Name && row.Member?.ReadReplica == true);
         static long Budget(NodeDiagnostics node) => node.Status.Memory!.LimitBytes;
         static double Share(NodeDiagnostics node) => (double)node.Status.Memory!.UsedBytes / Budget(node);
         static string Use(NodeDiagnostics node) => $"{node.Name} uses {Size(node.Status.Memory!.UsedBytes)} of its memory budget of {Size(Budget(node))}.";
@@ -197,7 +198,8 @@ internal static class NodeChecks
         {
             string needs = node.Status.Disk is { } disk ? $": it has {Size(disk.FreeBytes)} free, and needs {Size(disk.NeededBytes)}" : "";
             yield return Finding.Error($"The disk of {node.Name} is full{needs}.",
-                "Enlarge the disk, or delete keys and run kvctl compact. Never remove files from the data directory.", node.Name);
+                $"Enlarge the disk{(node.IsReadReplica ? "" : ", or delete keys and run kvctl compact")}. Never remove files from the data directory.",
+                node.Name);
         }
 
         if (node.Status.Queued is [{ Waiting: >= ManyQueued } greediest, ..])

@@ -98,6 +98,12 @@ internal static class ClusterCommand
                 throw ClusterException.Usage($"{option.Value} does not apply to a local cluster; see kvctl cluster --help.");
             }
 
+            // Otherwise a nested kvctl command would refuse a bad value only after this command has changed something.
+            if (context.Variable("KVCTL_TIMEOUT") is { } timeout)
+            {
+                Durations.Parse("KVCTL_TIMEOUT", timeout);
+            }
+
             await run(cluster, parsed);
             return ExitCode.Ok;
         }
@@ -114,7 +120,7 @@ internal static class ClusterCommand
             }
 
             await cluster.AbortUpAsync(isInterrupted: false);
-            return (e as ClusterException)?.Code ?? 1;
+            return (e as ClusterException)?.Code ?? (e is UsageException ? ExitCode.Usage : 1);
         }
     }
 }

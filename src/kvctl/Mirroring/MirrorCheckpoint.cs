@@ -65,7 +65,7 @@ internal sealed record MirrorCheckpoint
     public long ProbedAtMs { get; init; }
 
     /// <summary>The rounded TTLs of the source's leases, in seconds. The destination has one non-expiring placeholder lease for each distinct TTL; see
-    /// <see cref="LeasePlaceholders"/>.</summary>
+    /// <see cref="MirroredLeases"/>.</summary>
     public required long[] Ttls { get; init; }
 
     /// <summary>The destination's revision at which this checkpoint was written; 0 for <see cref="None"/>.</summary>

@@ -227,7 +227,7 @@ internal sealed class MirrorCommand
                 session.Note($"revisions continue from {revision}, and all earlier ones are compacted");
             }
 
-            if (await new LeasePlaceholders(destination, fenced.Ttls).StartAsync(cancellationToken) is > 0 and var leased)
+            if (await new MirroredLeases(destination, fenced.Ttls).StartAsync(cancellationToken) is > 0 and var leased)
             {
                 session.Note($"{TextFormat.Count(leased, "key")} had a lease. Each expires after its time to live, unless a client writes it again");
             }

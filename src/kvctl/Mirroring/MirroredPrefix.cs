@@ -91,7 +91,7 @@ internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : Mirr
     {
         long[] ttls = (await ReadAsync(revision: 0, cancellationToken)).Checkpoint.Ttls;
         await Store.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Range.Key, RangeEnd = Range.End }, cancellationToken);
-        await new LeasePlaceholders(this, ttls).StartAsync(cancellationToken);
+        await new MirroredLeases(this, ttls).StartAsync(cancellationToken);
         await Store.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = _key }, cancellationToken);
     }
 

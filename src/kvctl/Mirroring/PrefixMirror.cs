@@ -56,7 +56,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
     /// <summary>The destination revisions that this process wrote and that <see cref="AuditAsync"/> has not checked yet.</summary>
     private readonly Queue<long> _written = [];
 
-    private LeasePlaceholders _leases = new(destination, []);
+    private MirroredLeases _leases = new(destination, []);
     private IRevisionFeed? _changes;
     private IRevisionFeed? _audit;
     private Task<SourceRevisionSample>? _probing;
@@ -194,7 +194,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         }
 
         (_isOwner, _revision, _auditedRevision) = (true, _checkpoint.Revision, _checkpoint.AuditedRevision);
-        _leases = new LeasePlaceholders(destination, _checkpoint.Ttls);
+        _leases = new MirroredLeases(destination, _checkpoint.Ttls);
         _audit = destination.Watch(after: _auditedRevision, maxBytes: 0);
         _changes = source.Watch(after: _revision, options.MaxTransactionBytes);
         _changes.Expect(there.Revision);
@@ -573,7 +573,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         string write = $"somebody else changed '{TerminalEscaper.Line(key.Span)}' in the destination, {detail}";
 
         // A full destination accepts only a checkpoint that does not grow, so the second form drops the owner to make space.
-        MirrorCheckpoint[] forms = [_checkpoint with { ForeignWrite = write }, _checkpoint with { ForeignWrite = "a key was changed", Owner = null }];
+        MirrorCheckpoint[] forms = [_checkpoint with { ForeignWrite = write }, _checkpoint with { ForeignWrite = "the copy was changed", Owner = null }];
         foreach (MirrorCheckpoint diverged in forms)
         {
             try

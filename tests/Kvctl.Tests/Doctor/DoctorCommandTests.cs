@@ -45,7 +45,7 @@ public sealed class DoctorCommandTests : IDisposable
         ["skipped limits: The size of the store is hidden"] = cluster => cluster.Every = status => status with { Quota = new(LimitBytes: 1000) },
         ["error memory: n2 is short of memory"] = Second(status => status with { HasMemory = false }),
         ["error memory: The read replica n2 is short of memory"] = SecondAsReplica(status => status with { HasMemory = false }),
-        ["warning memory: The read replica n2 has a memory budget of 256 MiB"] = SecondAsReplica(status => status with { Memory = new(1, 256 << 20) }),
+        ["warning memory: The read replica n2 has memory for"] = SecondAsReplica(status => status with { Memory = new(1, 256 << 20, MaxQuotaBytes: 500) }),
         ["warning memory: n2 uses 1000 MiB"] = Second(status => status with { Memory = new(1000 << 20, 1 << 30) }),
         ["warning memory: n2 has a memory budget of 256 MiB"] = Second(status => status with { Memory = new(1, 256 << 20) }),
         ["warning certificates: The certificate of n2 for nodes expires in 5 days"] = Certificate(days: 5.5),

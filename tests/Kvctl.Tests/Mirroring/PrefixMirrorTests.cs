@@ -288,7 +288,7 @@ public sealed class PrefixMirrorTests
             Assert.Contains("promoted", await StopOfAsync(zombie), StringComparison.Ordinal);
             Assert.Contains("promoted", await StopOfAsync(Start()), StringComparison.Ordinal);
 
-            Cover("lease started", await new LeasePlaceholders(Destination, fenced.Ttls).StartAsync(default) > 0);
+            Cover("lease started", await new MirroredLeases(Destination, fenced.Ttls).StartAsync(default) > 0);
             foreach ((string key, KeyValue copy) in To.At(To.Revision).Where(item => item.Value.Lease != 0))
             {
                 long ttl = From.Leases[From.At(fenced.Revision)[key].Lease];

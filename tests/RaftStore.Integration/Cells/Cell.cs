@@ -50,8 +50,13 @@ internal sealed class Cell(TestCluster cluster) : IDisposable
     }
 
     /// <summary>The status without the source.</summary>
-    public async Task<JsonElement> StatusAsync(string prefix) =>
-        JsonElement.Parse(await Programs.RunAsync([.. Programs.Kvctl, "mirror", "status", "--endpoints", Endpoints, "--prefix", prefix, "-o", "json"]));
+    public async Task<JsonElement> StatusAsync(string prefix)
+    {
+        (int code, string output) = await Programs.TryRunAsync(
+            [.. Programs.Kvctl, "mirror", "status", "--endpoints", Endpoints, "--prefix", prefix, "-o", "json"]);
+        Assert.True(code == (output.Contains("\"diverged\"", StringComparison.Ordinal) ? 6 : 0), $"{code}: {output}");
+        return JsonElement.Parse(output);
+    }
 
     public void Dispose()
     {

@@ -70,6 +70,7 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         });
         Assert.Equal(HttpStatusCode.ServiceUnavailable, (await PostAsync(small, "/v3/kv/put", """{"key":"aw==","value":"dg=="}""")).Status);
         Assert.Contains("not-applied", (await PostAsync(small, "/v1/leases", """{"ttl":"1h"}""")).Body, StringComparison.Ordinal);
+        Assert.Contains("--max-memory", (await PostAsync(small, "/v1/cluster/members/r/promote", "")).Body, StringComparison.Ordinal);
 
         await small.StopAsync();
         RaftStoreServer large = await ReadyAsync(await StartAsync("r", disk));

@@ -177,7 +177,7 @@ internal sealed class ClusterEndpoints(
             HasMemory = status.HasMemory,
             Disk = status.DiskShortage is { } shortage ? new(shortage.FreeBytes, shortage.NeededBytes) : null,
             Certificates = [.. host.Certificates.Select(files => new CertificateInfo(files.Purpose, files.Current.NotAfter, files.Current.CaNotAfter))],
-            Memory = new(memory.ResidentBytes, memory.LimitBytes, showsTotals ? memory.Parts.ToDictionary() : null),
+            Memory = new(memory.ResidentBytes, memory.LimitBytes, showsTotals ? memory.Parts.ToDictionary() : null, host.Budget.QuotaBytes),
             DisconnectedPeers = host.DisconnectedPeers.Select(member => member.Name).ToArray() is { Length: > 0 } names ? names : null,
             BackupsFailing = backups?.Error is null ? null : true,
             Queued = showsTotals && QueuedClients() is { Length: > 0 } queued ? queued : null,

@@ -77,6 +77,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
         IQueryCollection query = context.Request.Query;
         string? fault = !node.IsStarted ? node.PhaseDetail
             : Alarms.Of(node).Select(Alarms.NameOf).Except(query["exclude"]).FirstOrDefault() is { } alarm ? $"ALARM {alarm}"
+            : node.ReadReplicaProblem is { } refusal ? refusal.Detail
             : query["serializable"] == "true" ? null
             : node.Status.IsLeaderless ? "RAFT NO LEADER"
             : await CheckReadAsync() is { } unread ? $"RANGE ERROR:{unread}" : null;

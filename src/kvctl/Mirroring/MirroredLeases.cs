@@ -11,7 +11,7 @@ namespace RaftStore.Kvctl.Mirroring;
 /// original TTL. Mirrored keys can expire only after the destination is promoted to accept writes, which starts their original TTLs.</summary>
 /// <remarks>The source's lease ids cannot be reused, because they could collide with the destination's. In a placeholder lease's id, bit 62 is set, the next 28
 /// bits are a hash of the prefix, and the lowest 34 bits are the TTL in seconds.</remarks>
-internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerable<long> ttls)
+internal sealed class MirroredLeases(MirrorDestination destination, IEnumerable<long> ttls)
 {
     /// <summary>The TTL that placeholder leases are granted with, in seconds: 282 years, a little less than the maximum TTL.</summary>
     private const long Forever = 8_900_000_000;
