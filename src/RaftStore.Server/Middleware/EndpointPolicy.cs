@@ -9,7 +9,7 @@ internal enum RequiredNodeState
     /// <summary>The node must be a member of a cluster.</summary>
     Bootstrapped,
 
-    /// <summary>The node must not be shutting down.</summary>
+    /// <summary>The node must not be shutting down, or be a read replica that is short of memory or disk space.</summary>
     Running,
 
     /// <summary>The node must have loaded its state machine, and must not be quarantined (taken out of service because its state is corrupt).</summary>
