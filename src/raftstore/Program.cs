@@ -82,7 +82,7 @@ internal static partial class Program
                     ConsoleLog.Reloading(log);
                     server.ReloadCertificates();
                 });
-                _ = NotifyServiceManagerAsync(server, log);
+                _ = FinishStartupAsync(server, log);
                 await using CancellationTokenRegistration stopping = stop.Token.Register(() => _ = server.StopAsync(CancellationToken.None));
                 await server.Completion;
                 starts = server.WantsToRejoin;
@@ -106,7 +106,7 @@ internal static partial class Program
         }
     }
 
-    private static async Task NotifyServiceManagerAsync(RaftStoreServer server, ILogger log)
+    private static async Task FinishStartupAsync(RaftStoreServer server, ILogger log)
     {
         NodeService node = server.Services.GetRequiredService<NodeService>();
         server.Stopping.Register(() => Notify(server.WantsToRejoin ? "STATUS=Joining the cluster again" : "STOPPING=1", log));
@@ -114,6 +114,7 @@ internal static partial class Program
         if (!server.Stopping.IsCancellationRequested)
         {
             Notify("READY=1", log);
+            StartupPages.Release();
         }
     }
 
