@@ -38,10 +38,10 @@ internal sealed partial class PasswordHashing : IDisposable
 
     private readonly PasswordHasher<string> _hasher = new(Options.Create(new PasswordHasherOptions { IterationCount = Iterations }));
     private readonly ConcurrencyLimiter _hashing = new(new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting });
-    private readonly PartitionedRateLimiter<(string User, IPAddress From)> _failures = Limiter<(string User, IPAddress From)>(MaxFailures);
-    private readonly PartitionedRateLimiter<(string User, IPAddress From)> _misses = Limiter<(string User, IPAddress From)>(MaxFailures);
-    private readonly PartitionedRateLimiter<IPAddress> _addressFailures = Limiter<IPAddress>(MaxAddressFailures);
-    private readonly PartitionedRateLimiter<IPAddress> _hashingByAddress = PartitionedRateLimiter.Create<IPAddress, IPAddress>(
+    private readonly LazyPartitionedLimiter<(string User, IPAddress From)> _failures = Limiter<(string User, IPAddress From)>(MaxFailures);
+    private readonly LazyPartitionedLimiter<(string User, IPAddress From)> _misses = Limiter<(string User, IPAddress From)>(MaxFailures);
+    private readonly LazyPartitionedLimiter<IPAddress> _addressFailures = Limiter<IPAddress>(MaxAddressFailures);
+    private readonly LazyPartitionedLimiter<IPAddress> _hashingByAddress = new(
         address => RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting }));
 
     /// <summary>A cache of verified passwords, indexed by the account's stored hash. Without the cache, a client that sends its password with every request
@@ -155,8 +155,8 @@ internal sealed partial class PasswordHashing : IDisposable
         return null;
     }
 
-    private static PartitionedRateLimiter<TKey> Limiter<TKey>(int maxFailures)
-        where TKey : notnull => PartitionedRateLimiter.Create<TKey, TKey>(key =>
+    private static LazyPartitionedLimiter<TKey> Limiter<TKey>(int maxFailures)
+        where TKey : notnull => new(key =>
             RateLimitPartition.GetFixedWindowLimiter(key, _ => new FixedWindowRateLimiterOptions { PermitLimit = maxFailures, Window = Minute }));
 
     [GeneratedRegex(@"^\$2[aby]\$([0-9]{2})\$[./A-Za-z0-9]{53}\z")]

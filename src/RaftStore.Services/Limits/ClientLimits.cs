@@ -15,11 +15,11 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
     /// the client never finishes it. With this rate limit, the unfinished streams of one address hold at most 45 MiB of memory.</summary>
     private const int UnauthenticatedStreamsPerSecond = 500;
 
-    private readonly PartitionedRateLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));
-    private readonly PartitionedRateLimiter<ClientId>? _bytes = Make(settings.ClientBytesPerSecond, limit => new ByteRateLimiter(limit));
-    private readonly PartitionedRateLimiter<ClientId>? _connections = Make(settings.MaxClientConnections, AtATime);
-    private readonly PartitionedRateLimiter<ClientId>? _watches = Make(settings.MaxClientWatches, AtATime);
-    private readonly PartitionedRateLimiter<ClientId> _unauthenticated =
+    private readonly LazyPartitionedLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));
+    private readonly LazyPartitionedLimiter<ClientId>? _bytes = Make(settings.ClientBytesPerSecond, limit => new ByteRateLimiter(limit));
+    private readonly LazyPartitionedLimiter<ClientId>? _connections = Make(settings.MaxClientConnections, AtATime);
+    private readonly LazyPartitionedLimiter<ClientId>? _watches = Make(settings.MaxClientWatches, AtATime);
+    private readonly LazyPartitionedLimiter<ClientId> _unauthenticated =
         Make(UnauthenticatedStreamsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)))!;
 
     /// <summary>True if the bytes of each connection must be counted.</summary>
@@ -69,8 +69,8 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
     /// <returns>Null if the client has too many watches.</returns>
     public IDisposable? TakeWatch(ClientId client) => Take(_watches, client);
 
-    private static PartitionedRateLimiter<ClientId>? Make(long limit, Func<int, RateLimiter> make) => limit == 0
-        ? null : PartitionedRateLimiter.Create<ClientId, ClientId>(client => RateLimitPartition.Get(client, _ => make((int)limit)));
+    private static LazyPartitionedLimiter<ClientId>? Make(long limit, Func<int, RateLimiter> make) => limit == 0
+        ? null : new(client => RateLimitPartition.Get(client, _ => make((int)limit)));
 
     private static ConcurrencyLimiter AtATime(int limit) => new(new ConcurrencyLimiterOptions { PermitLimit = limit, QueueLimit = 0 });
 
@@ -87,13 +87,13 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
         };
     }
 
-    private static bool Has(PartitionedRateLimiter<ClientId> limiter, ClientId client, int permits)
+    private static bool Has(LazyPartitionedLimiter<ClientId> limiter, ClientId client, int permits)
     {
         using RateLimitLease lease = limiter.AttemptAcquire(client, permits);
         return lease.IsAcquired;
     }
 
-    private static IDisposable? Take(PartitionedRateLimiter<ClientId>? limiter, ClientId client)
+    private static IDisposable? Take(LazyPartitionedLimiter<ClientId>? limiter, ClientId client)
     {
         if (limiter is null)
         {
