@@ -13,7 +13,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly ref struct AuthorizedCommand : ICommand<AuthorizedCommand>
 {
-    private const int HeaderBytes = 12;
+    internal const int HeaderBytes = 12;
 
     private AuthorizedCommand(long account, ReadOnlySpan<byte> inner)
     {

@@ -24,7 +24,7 @@ public sealed class KvOperations
     internal int Ranges { get; private set; }
 
     /// <summary>The number of bytes that <see cref="Write"/> writes.</summary>
-    internal int EncodedBytes => _commands.Sum(command => sizeof(int) + command.Length);
+    internal int EncodedBytes { get; private set; }
 
     /// <summary>Adds a put; its condition must be <see cref="KvCondition.None"/>.</summary>
     public void Put(PutCommand put) => Change(put);
@@ -46,7 +46,7 @@ public sealed class KvOperations
         {
             bool isOneKey = query.Range.End is { Span: [.. var head, 0] } && head.SequenceEqual(query.Range.Start.Span);
             (Parts, Ranges) = (Parts + 1, Ranges + (isOneKey ? 0 : 1));
-            _commands.Add(RangeQueryCodec.Encode(query));
+            AddEncoded(RangeQueryCodec.Encode(query));
         }
         else
         {
@@ -91,6 +91,12 @@ public sealed class KvOperations
         }
 
         Parts++;
-        _commands.Add(command.Encode());
+        AddEncoded(command.Encode());
+    }
+
+    private void AddEncoded(ReadOnlyMemory<byte> command)
+    {
+        _commands.Add(command);
+        EncodedBytes += sizeof(int) + command.Length;
     }
 }

@@ -13,10 +13,10 @@ internal readonly record struct PlannedOperation(ReadOnlyMemory<byte> Command, T
 internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] Success, PlannedOperation[] Failure)
 {
     /// <summary>True if a branch can change something.</summary>
-    internal bool MayWrite => Operations.Any(operation => operation.Nested?.MayWrite ?? operation.Command.Span[0] != RangeQueryCodec.Kind);
+    internal bool MayWrite => HasOperation(operation => operation.Nested?.MayWrite ?? operation.Command.Span[0] != RangeQueryCodec.Kind);
 
     /// <summary>True if a branch can make the store larger.</summary>
-    internal bool MayGrow => Operations.Any(operation => operation.Nested?.MayGrow ?? KvCommand.MayGrow(operation.Command.Span));
+    internal bool MayGrow => HasOperation(operation => operation.Nested?.MayGrow ?? KvCommand.MayGrow(operation.Command.Span));
 
     /// <summary>Whether the caller has the permissions for every comparison and operation, in both branches.</summary>
     internal bool IsAllowed(AccountPermissions permissions, KvState? state) =>
@@ -32,7 +32,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
 
     private IEnumerable<PlannedOperation> Operations => Success.Concat(Failure);
 
-    private bool HasLongBounds => Operations.Any(operation => operation.Nested?.HasLongBounds
+    private bool HasLongBounds => HasOperation(operation => operation.Nested?.HasLongBounds
         ?? (CommandLayout.TryRead(operation.Command.Span, out ReadRangeCommand read)
             ? Math.Max(read.Query.Range.Start.Length, (read.Query.Range.End?.Length ?? 0) - 1) > HardLimits.MaxKeyBytesBeforeV4
             : KvCommand.RulesFor(operation.Command.Span) == RulesVersion.V4));
@@ -44,6 +44,8 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
     /// <summary>Decodes a whole transaction.</summary>
     /// <returns>The error, or null.</returns>
     internal static string? Read(ReadOnlyMemory<byte> command, out TransactionPlan plan) => Read(command, KvTransaction.MaxOperations, out plan);
+
+    private bool HasOperation(Predicate<PlannedOperation> matches) => Array.Exists(Success, matches) || Array.Exists(Failure, matches);
 
     private static string? Read(ReadOnlyMemory<byte> command, int depthBudget, out TransactionPlan plan)
     {

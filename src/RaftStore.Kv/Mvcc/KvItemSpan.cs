@@ -79,6 +79,21 @@ public readonly ref struct KvItemSpan
     internal int CompareValueTo(ReadOnlySpan<byte> other) =>
         _isCompressed ? ValueCompression.Compare(_stored[_keyBytes..], other) : _stored[_keyBytes..].SequenceCompareTo(other);
 
+    /// <summary>Hashes <see cref="KeyAndValue"/> without allocating.</summary>
+    internal UInt128 HashKeyAndValue()
+    {
+        if (!_isCompressed)
+        {
+            return Hash128.Of(_stored);
+        }
+
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(Length);
+        CopyTo(buffer);
+        UInt128 hash = Hash128.Of(buffer.AsSpan(0, Length));
+        ArrayPool<byte>.Shared.Return(buffer);
+        return hash;
+    }
+
     private byte[] ToArray()
     {
         byte[] copy = GC.AllocateUninitializedArray<byte>(Length);

@@ -25,6 +25,7 @@ internal sealed class VersionStore : IDisposable
     internal const int ReadBatch = 256;
 
     private const int AddressBits = 43;
+    private const int RecentEvents = 32;
 
     private readonly Arena _arena;
 
@@ -127,7 +128,8 @@ internal sealed class VersionStore : IDisposable
         long low = Events.Start;
         for (long high = Events.End; low < high;)
         {
-            long middle = (low + high) >> 1;
+            // Watches look for one of the latest events, so the first probe is near the end.
+            long middle = Math.Max((low + high) >> 1, high == Events.End ? high - RecentEvents : low);
             KeyVersion found = EventAt(middle);
             int order = found.Stamp.Id.CompareTo(id);
             (low, high) = order > 0 || (order == 0 && !key.IsEmpty && found.Key.SequenceCompareTo(key) > 0) ? (low, middle) : (middle + 1, high);

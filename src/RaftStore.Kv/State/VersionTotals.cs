@@ -78,7 +78,7 @@ internal record struct VersionTotals
     private static UInt128 Hash(in KvItemSpan version)
     {
         VersionMetadata stamp = version.Stamp;
-        UInt128 content = Hash128.Of(version.KeyAndValue);
+        UInt128 content = version.HashKeyAndValue();
         return Hash128.Of(
         [
             (ulong)(content >> 64),

@@ -22,7 +22,7 @@ internal static class ForwardCodec
     private const int TraceIdBytes = 16;
     private const int SpanIdBytes = 8;
     private const int CommandHeaderBytes = 16;
-    private const int ResultHeaderBytes = 13;
+    public const int ResultHeaderBytes = 13;
 
     /// <summary>A command's length in a frame, in bytes.</summary>
     public static int BytesOf(ReadOnlyMemory<byte> command) => CommandHeaderBytes + command.Length;

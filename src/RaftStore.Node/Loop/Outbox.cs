@@ -6,6 +6,27 @@ namespace RaftStore.Node.Loop;
 /// <param name="sendFailed">Called with the destination node whenever a frame cannot be sent.</param>
 internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, Counters counters, Action<NodeId> sendFailed)
 {
+    private readonly List<Heartbeat> _announcements = [];
+
+    /// <summary>Holds a heartbeat that only announces a commit until <see cref="Flush"/>, because a forward response may make it redundant.</summary>
+    public void Defer(Heartbeat announcement) => _announcements.Add(announcement);
+
+    /// <summary>Drops the deferred announcements that another frame has made redundant.</summary>
+    /// <param name="to">The frame's receiver.</param>
+    /// <param name="commitIndex">The commit index in the frame.</param>
+    public void CommitSent(NodeId to, long commitIndex) => _announcements.RemoveAll(held => held.To == to && held.CommitAtEcho <= commitIndex);
+
+    /// <summary>Sends the deferred announcements.</summary>
+    public void Flush()
+    {
+        foreach (Heartbeat announcement in _announcements)
+        {
+            Send(announcement);
+        }
+
+        _announcements.Clear();
+    }
+
     /// <summary>Sends a message.</summary>
     /// <returns>False if the message was certainly not sent.</returns>
     public bool Send(Message message)

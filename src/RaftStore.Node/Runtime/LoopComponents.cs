@@ -81,6 +81,8 @@ internal sealed class LoopComponents
 
     public ReadPath Reads => _reads;
 
+    public CommitDelay CommitDelay => _writes.Delay;
+
     public Applier Applier { get; }
 
     public ReadyHandler Ready { get; }

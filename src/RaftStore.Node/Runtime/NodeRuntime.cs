@@ -194,6 +194,7 @@ public sealed class NodeRuntime : IDisposable
         {
             long startedTicks = Stopwatch.GetTimestamp();
             _replica.ContinuationMode = _policy.ContinuationMode;
+            _replica.IsCpuSaturated = _cores!.IsSaturated;
             _replica.RunOnce(_clock.NowMs, _clock);
             _policy.Worked((long)Stopwatch.GetElapsedTime(startedTicks).TotalMicroseconds);
             if (_log.HasWork && !WriteOrDelegate())
@@ -201,7 +202,7 @@ public sealed class NodeRuntime : IDisposable
                 return false;
             }
 
-            _replica.WaitForInput(_replica.HasWork ? 0 : LoopWaitMs);
+            _replica.WaitForInput(_replica.HasWork ? 0 : LoopWaitMs, _clock);
         }
 
         if (!IsFatal)

@@ -13,6 +13,9 @@ internal sealed class ReadyHandler(
     (SnapshotDispatcher Dispatcher, SnapshotInstaller Installer) snapshots,
     LogFetchWorker logFetch)
 {
+    /// <summary>With more to apply, a commit is announced at once, so that the followers apply at the same time as the leader.</summary>
+    private const int MaxQuickApplyBytes = 64 << 10;
+
     /// <summary>Processes the core's output until there is none.</summary>
     /// <returns>True if there was any output.</returns>
     public bool Process()
@@ -32,7 +35,14 @@ internal sealed class ReadyHandler(
         // Send before writing to disk, so that the peers and this node's disk work at the same time.
         foreach (Message message in ready.Messages)
         {
-            context.Outbox.Send(message);
+            if (message is Heartbeat { ReadRound: 0 } announcement && context.Core.UnappliedBytes <= MaxQuickApplyBytes)
+            {
+                context.Outbox.Defer(announcement);
+            }
+            else
+            {
+                context.Outbox.Send(message);
+            }
         }
 
         foreach (HeldMessage message in ready.MessagesAfterPersist)

@@ -10,6 +10,7 @@ internal sealed class IdleCoreSampler : IDisposable
     private const int IntervalMs = 250;
 
     private const int SamplesPerUpdate = 4;
+    private const double SaturatedIdleCores = 0.25;
 
     /// <summary>Ticks per second in <c>/proc/stat</c>.</summary>
     private const double TicksPerSecond = 100;
@@ -24,6 +25,7 @@ internal sealed class IdleCoreSampler : IDisposable
     private double _idleCoreSeconds;
     private double _elapsedSeconds;
     private int _samples;
+    private volatile bool _isSaturated;
 
     /// <param name="policy">Receives the number of idle cores once a second.</param>
     /// <param name="requests">Returns the number of pending requests; called on the sampling thread.</param>
@@ -34,6 +36,9 @@ internal sealed class IdleCoreSampler : IDisposable
         _tuning = tuning;
         _thread = new PeriodicThread("raftstore-load", IntervalMs, Sample);
     }
+
+    /// <summary>True if less than a quarter of a core was idle in the last sample; false if the system does not report idle time.</summary>
+    public bool IsSaturated => _isSaturated;
 
     /// <inheritdoc/>
     public void Dispose() => _thread.Dispose();
@@ -76,6 +81,7 @@ internal sealed class IdleCoreSampler : IDisposable
         // A container may use fewer cores than the machine has.
         double idleCores = Math.Min((idleSeconds - _idleSeconds) / seconds, Environment.ProcessorCount - ((ownSeconds - _ownSeconds) / seconds));
         (_idleSeconds, _ownSeconds) = (idleSeconds, ownSeconds);
+        _isSaturated = idleSeconds > 0 && idleCores < SaturatedIdleCores;
         _tuning?.OnLoadSampled(idleCores, _requests());
         _idleCoreSeconds += idleCores * seconds;
         _elapsedSeconds += seconds;

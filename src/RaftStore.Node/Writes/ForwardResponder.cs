@@ -90,7 +90,10 @@ internal sealed class ForwardResponder(LoopContext context)
         // Builds from before rules version 2 refuse a frame that includes the applied index.
         long appliedIndex = context.Rules >= RulesVersion.V2 ? context.Core.AppliedIndex : 0;
         FrameEnvelope envelope = context.Outbox.EnvelopeFor(context.Core, to);
-        context.Outbox.Send(to, channel, ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(results), kind, appliedIndex));
+        if (context.Outbox.Send(to, channel, ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(results), kind, appliedIndex)))
+        {
+            context.Outbox.CommitSent(to, appliedIndex);
+        }
     }
 
     private PeerResponseBatch PeerOf(NodeId id)

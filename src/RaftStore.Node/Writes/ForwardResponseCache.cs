@@ -14,16 +14,28 @@ internal sealed class ForwardResponseCache
     /// lost, the write's outcome is reported as unknown.</summary>
     public const int MaxResponseBytes = 2 << 10;
 
-    private readonly ForwardedResult[] _responses = new ForwardedResult[MaxResponses];
+    // Results are encoded into reused buffers. As objects, they would live long enough to fill the oldest generation with garbage.
+    private readonly CachedResponse[] _responses = new CachedResponse[MaxResponses];
 
-    public ForwardResponseCache() => Array.Fill(_responses, Unknown(ulong.MaxValue));
+    public ForwardResponseCache() => Array.Fill(_responses, new CachedResponse(ulong.MaxValue, ForwardOutcome.Unknown, Length: 0, Buffer: []));
 
     public void Add(in ForwardedResult response)
     {
-        ref ForwardedResult slot = ref _responses[response.Id % MaxResponses];
-        if (!IsLater(slot.Id, response.Id))
+        ref CachedResponse slot = ref _responses[response.Id % MaxResponses];
+        if (IsLater(slot.Id, response.Id))
         {
-            slot = ForwardCodec.BytesOf(response) <= MaxResponseBytes ? response : Unknown(response.Id);
+            return;
+        }
+
+        int length = ForwardCodec.BytesOf(response);
+        slot = slot with { Id = response.Id, Outcome = length <= MaxResponseBytes ? response.Outcome : ForwardOutcome.Unknown };
+        if (slot.Outcome == ForwardOutcome.Applied)
+        {
+            length -= ForwardCodec.ResultHeaderBytes;
+            bool isReusable = slot.Buffer.Length >= length && slot.Buffer.Length <= 4 * length;
+            slot = slot with { Length = length, Buffer = isReusable ? slot.Buffer : new byte[length] };
+            Array.Clear(slot.Buffer);
+            response.Result.Write(slot.Buffer.AsSpan(0, length));
         }
     }
 
@@ -31,10 +43,11 @@ internal sealed class ForwardResponseCache
     /// <returns>Null while the write is pending.</returns>
     public ForwardedResult? Find(ulong id)
     {
-        ForwardedResult held = _responses[id % MaxResponses];
+        CachedResponse held = _responses[id % MaxResponses];
         if (held.Id == id)
         {
-            return held;
+            return held.Outcome != ForwardOutcome.Applied ? new ForwardedResult(id, held.Outcome, default)
+                : KvResult.TryRead(held.Buffer.AsSpan(0, held.Length), out KvResult result) ? new ForwardedResult(id, held.Outcome, result) : Unknown(id);
         }
 
         // If a later write's response has overwritten the requested response, report the outcome as unknown.
@@ -44,4 +57,6 @@ internal sealed class ForwardResponseCache
     private static bool IsLater(ulong id, ulong than) => id >> 32 == than >> 32 && id > than;
 
     private static ForwardedResult Unknown(ulong id) => new(id, ForwardOutcome.Unknown, default);
+
+    private readonly record struct CachedResponse(ulong Id, ForwardOutcome Outcome, int Length, byte[] Buffer);
 }

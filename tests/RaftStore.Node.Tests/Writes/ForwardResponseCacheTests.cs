@@ -58,5 +58,21 @@ public sealed class ForwardResponseCacheTests
         Assert.Equal(ForwardOutcome.Unknown, recent.Find(Run + 7)?.Outcome);
     }
 
+    [Fact]
+    public void Find_SlotHeldOtherLengthsBefore_ReturnsTheLatestResponse()
+    {
+        ForwardResponseCache recent = new();
+        using KvStore store = new();
+        foreach ((int i, int length) in ((int[])[300, 200, 1000, 1]).Index())
+        {
+            byte[] value = [.. Enumerable.Repeat((byte)(i + 1), length)];
+            ulong id = Run + (ulong)(i * ForwardResponseCache.MaxResponses);
+            store.Apply((2 * i) + 1, 0, PutCommand.Encode("a"u8, value));
+            recent.Add(new ForwardedResult(id, ForwardOutcome.Applied, store.Apply((2 * i) + 2, 0, PutCommand.Encode("a"u8, "b"u8, wantsPrevious: true))));
+
+            Assert.Equal(value, recent.Find(id)?.Result.Previous?.Value.ToArray());
+        }
+    }
+
     private static ForwardedResult Applied(ulong id, long revision) => new(id, ForwardOutcome.Applied, new KvResult(KvStatus.Done, revision, 1, 0, null));
 }

@@ -34,6 +34,26 @@ public sealed class NodeCommitTests
         Assert.Equal((WriteCertainty.Applied, "v"), (TestCluster.Result(write).Certainty, TestCluster.Get(follower, "k")));
     }
 
+    [Fact]
+    public void ForwardedWrite_ResponseCarriesTheCommit_OnlyTheOtherFollowerGetsAHeartbeat()
+    {
+        TestCluster cluster = new(3);
+        cluster.RunUntilLeader();
+        cluster.Run(1000);
+        List<TestNode> receivers = [];
+        cluster.Filter = (_, to, _, frame) =>
+        {
+            receivers.AddRange(cluster.Nodes.Where(node => node.Id == to && frame[12] == Heartbeat));
+            return true;
+        };
+
+        ValueTask<WriteOutcome> write = cluster.Write(cluster.Followers[0], "k", "v");
+        cluster.Settle();
+
+        Assert.Equal(WriteCertainty.Applied, TestCluster.Result(write).Certainty);
+        Assert.Same(cluster.Followers[1], Assert.Single(receivers));
+    }
+
     [Theory]
     [InlineData(1000, WriteCertainty.Applied)]
     [InlineData(TestCluster.WriteTimeoutMs + 100, WriteCertainty.Unknown)]

@@ -54,7 +54,8 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     {
         RangeResponse { Kvs: DeferredKeyValueList items } => [items],
         DeleteRangeResponse { PrevKvs: DeferredKeyValueList items } => [items],
-        TxnResponse { Responses: { } parts } => parts.SelectMany(part => In(part.ResponseRange ?? part.ResponseDeleteRange ?? (object?)part.ResponseTxn)),
+        TxnResponse { Responses: { } parts } when parts.Exists(part => part.ResponsePut is null)
+            => parts.SelectMany(part => In(part.ResponseRange ?? part.ResponseDeleteRange ?? (object?)part.ResponseTxn)),
         _ => [],
     };
 
