@@ -111,7 +111,7 @@ internal sealed class SimulationRun : SimulatedWorld
         _workload.FinishWatches();
         _invariants.CheckDisks();
         CoverFrames(Network.Counts);
-        CoverFailovers();
+        CoverCounters();
     }
 
     public override bool TryBoot(SimulatedMachine machine, Action boot) => _disks.Start(machine, boot);
@@ -254,12 +254,13 @@ internal sealed class SimulationRun : SimulatedWorld
     private void CheckConverged() => SimAssert.That(_workload.IsFinished && PendingWork().Length == 0,
         $"the cluster has not converged a minute after everything was healed: {PendingWork()}, {string.Join("; ", Machines.Select(Describe))}");
 
-    private void CoverFailovers()
+    private void CoverCounters()
     {
         foreach (NodeCounters counters in Machines.Where(machine => machine.IsUp).Select(machine => machine.Replica!.Counters))
         {
             Coverage.Hit("leader given up on evidence", counters.LeaderFailures);
             Coverage.Hit("forwarded write missing from the log and retried", counters.ForwardedWritesRetried);
+            Coverage.Hit("write waited for a larger batch", counters.DelayedWrites);
         }
     }
 

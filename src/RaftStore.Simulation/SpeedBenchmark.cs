@@ -60,5 +60,12 @@ public static class SpeedBenchmark
     // Disable membership changes, so that the cluster keeps three members.
     private static SimulationResult RunOne(ulong seed)
         => Simulator.Run(seed,
-            FaultProfile.Draw(seed) with { Machines = Machines, MembershipEveryMs = 0, WipeEveryMs = 0, OperationsPerSecond = OperationsPerSecond });
+            FaultProfile.Draw(seed) with
+            {
+                Machines = Machines,
+                MembershipEveryMs = 0,
+                WipeEveryMs = 0,
+                DelaysCommits = false,
+                OperationsPerSecond = OperationsPerSecond,
+            });
 }

@@ -68,6 +68,10 @@ public sealed class SeedsTests
     [Fact]
     public void Seed20030207_BootstrappingNodeMeetsFormedCluster_BootstrapsNoSecondOne() => Assert.Null(Simulator.Run(20030207).Failure);
 
+    // The check of leader priorities restarted a machine with a damaged disk, and expected it to lead.
+    [Fact]
+    public void Seed2544_PreferredMachineIsDamaged_IsNotRestarted() => Assert.Null(Simulator.Run(2544).Failure);
+
     // A machine was killed while a new term was on its way to its slow disk.
     [Theory]
     [InlineData(1252)]

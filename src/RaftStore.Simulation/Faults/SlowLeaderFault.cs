@@ -59,6 +59,12 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
         }
 
         SimulatedMachine preferred = voters[_random.Below(voters.Length)];
+        if (preferred.IsDamaged)
+        {
+            // It may refuse to start again.
+            return;
+        }
+
         preferred.LeaderPriority = int.MaxValue;
         preferred.Kill("it gets the highest priority");
         preferred.Start();
