@@ -13,6 +13,9 @@ internal static class CertificateChecks
     /// <summary>The curves of ECDSA in RFC 8446, section 4.2.3.</summary>
     private static readonly string?[] TlsCurves = ["1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"];
 
+    /// <summary>RSA with MD5, RSA with SHA-1, and ECDSA with SHA-1 (RFC 3279, section 2.2).</summary>
+    private static readonly string?[] WeakSignatures = ["1.2.840.113549.1.1.4", "1.2.840.113549.1.1.5", "1.2.840.10045.4.1"];
+
     private static readonly Oid ServerAuth = new("1.3.6.1.5.5.7.3.1");
     private static readonly Oid ClientAuth = new("1.3.6.1.5.5.7.3.2");
 
@@ -35,15 +38,10 @@ internal static class CertificateChecks
     public static IEnumerable<string> ForPeers(TlsCredentials credentials, ServerSettings settings)
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;
-        using X509Chain chain = new() { ChainPolicy = PeerPolicy(credentials) };
-        chain.ChainPolicy.ExtraStore.AddRange(credentials.Certificate.IntermediateCertificates.ToArray());
-        chain.Build(own);
-        X509ChainStatusFlags faults = TrustAnchors.FaultsOf(chain);
-        faults &= own.NotBefore > DateTime.Now || own.NotAfter < DateTime.Now ? ~X509ChainStatusFlags.NotTimeValid : faults;
         string host = HostPort.TryParse(settings.PeerAdvertise, out HostPort address) ? address.Host : settings.Name;
         return new[]
         {
-            DescribePeerFaults(faults), CheckKey(own),
+            DescribePeerFaults(ChainFaults(credentials, PeerPolicy(credentials))), CheckKey(own), CheckIssuers(credentials),
             own.Names(settings.Name) || own.Names(host) ? null : $"names neither {settings.Name} nor {host}: add one to its subject alternative names",
         }.OfType<string>();
     }
@@ -56,14 +54,16 @@ internal static class CertificateChecks
         X509Certificate2 own = credentials.Certificate.TargetCertificate;
         bool mayServe = own.Extensions.OfType<X509EnhancedKeyUsageExtension>().All(usage => usage.EnhancedKeyUsages[ServerAuth.Value!] is not null);
         X509Certificate2? old = current?.Certificate.TargetCertificate;
-        string? knownRoot = current?.Certificate.IntermediateCertificates.LastOrDefault()?.Issuer;
+        string? knownRoot = current?.Certificate.IntermediateCertificates.LastOrDefault()?.Issuer
+            ?? current?.Authorities?.FirstOrDefault(authority => authority.Subject == old!.Issuer)?.Subject;
         bool lacksChain = knownRoot is not null && knownRoot != own.Issuer && credentials.Certificate.IntermediateCertificates.Count == 0
             && credentials.Authorities?.Any(authority => authority.Subject == own.Issuer) != true;
         bool lostIssuer = old is not null && old.Issuer != old.Subject && own.Issuer == own.Subject;
         string host = ClientUrl.TryParse(settings.Advertise, out ClientUrl url) ? url.Endpoint.Host : "";
         return new[]
         {
-            mayServe ? null : "lacks the extended key usage serverAuth: ask for a server certificate", CheckKey(own),
+            mayServe ? null : "lacks the extended key usage serverAuth: ask for a server certificate", CheckKey(own), CheckIssuers(credentials),
+            DescribeFaults(ChainFaults(credentials, TrustAnchors.PolicyFor([])) & ~TrustAnchors.UnknownCa),
             lostIssuer ? "is self-signed, unlike the one in use: if clients trust it, restart the node" : null,
             lacksChain ? $"comes without the certificate of {own.Issuer}: append that to the file; if clients trust it as a root, restart the node" : null,
             own.Names(host) ? null : $"does not name {host}, the host of --advertise: add that to its subject alternative names",
@@ -74,21 +74,62 @@ internal static class CertificateChecks
     /// certificate".</summary>
     public static string? DescribePeerFaults(X509ChainStatusFlags faults) => faults switch
     {
-        X509ChainStatusFlags.NoError => null,
         _ when faults.HasFlag(X509ChainStatusFlags.UntrustedRoot)
             => "is not signed by a CA in --peer-tls-ca: add its CA there, or append the intermediate certificates to its file",
         _ when faults.HasFlag(X509ChainStatusFlags.NotValidForUsage)
             => "lacks one of the extended key usages serverAuth and clientAuth: a node needs both, so ask for a certificate with both",
+        _ => DescribeFaults(faults),
+    };
+
+    /// <summary>Like <see cref="DescribePeerFaults"/>, for a client's certificate.</summary>
+    public static string? DescribeClientFaults(X509ChainStatusFlags faults) => faults switch
+    {
+        _ when faults.HasFlag(X509ChainStatusFlags.UntrustedRoot)
+            => "is not signed by a CA in --tls-client-ca: add its CA there, or let the client send the intermediate certificates",
+        _ when faults.HasFlag(X509ChainStatusFlags.NotValidForUsage) => "lacks the extended key usage clientAuth: ask for a client certificate",
+        _ => DescribeFaults(faults),
+    };
+
+    private static string? DescribeFaults(X509ChainStatusFlags faults) => faults switch
+    {
+        X509ChainStatusFlags.NoError => null,
         _ when faults.HasFlag(X509ChainStatusFlags.NotTimeValid) => "or its CA has expired or is not valid yet: renew it, and check the clocks",
         _ => $"has an invalid chain ({faults}): ask its CA for another",
     };
 
-    private static string? CheckKey(X509Certificate2 certificate)
+    /// <summary>Validates this node's own chain, except for the dates of its first certificate.</summary>
+    private static X509ChainStatusFlags ChainFaults(TlsCredentials credentials, X509ChainPolicy policy)
+    {
+        X509Certificate2 own = credentials.Certificate.TargetCertificate;
+        using X509Chain chain = new() { ChainPolicy = policy };
+        chain.ChainPolicy.ExtraStore.AddRange(credentials.Certificate.IntermediateCertificates.ToArray());
+        chain.Build(own);
+        X509ChainStatusFlags faults = TrustAnchors.FaultsOf(chain);
+        return own.NotBefore > DateTime.Now || own.NotAfter < DateTime.Now ? faults & ~X509ChainStatusFlags.NotTimeValid : faults;
+    }
+
+    /// <summary>Finds weak signatures, and weak or expired intermediate CAs. Any of them fails a handshake.</summary>
+    private static string? CheckIssuers(TlsCredentials credentials)
+    {
+        IEnumerable<X509Certificate2> issuers = credentials.Certificate.IntermediateCertificates;
+        return issuers.Append(credentials.Certificate.TargetCertificate).Any(sent => WeakSignatures.Contains(sent.SignatureAlgorithm.Value))
+            ? "or its CA is signed with SHA-1 or MD5: ask for a signature with SHA-256"
+            : issuers.Any(issuer => RsaBitsOf(issuer) < MinRsaBits) ? $"has a CA whose RSA key is shorter than {MinRsaBits} bits: use another CA"
+            : issuers.Any(issuer => issuer.NotAfter < DateTime.Now) ? DescribeFaults(X509ChainStatusFlags.NotTimeValid) : null;
+    }
+
+    private static int? RsaBitsOf(X509Certificate2 certificate)
     {
         using RSA? key = certificate.GetRSAPublicKey();
+        return key?.KeySize;
+    }
+
+    private static string? CheckKey(X509Certificate2 certificate)
+    {
+        int? bits = RsaBitsOf(certificate);
         using ECDsa? curveKey = certificate.GetECDsaPublicKey();
-        return key?.KeySize < MinRsaBits ? $"has an RSA key of {key.KeySize} bits: use at least {MinRsaBits}"
-            : key is null && !TlsCurves.Contains(curveKey?.ExportParameters(includePrivateParameters: false).Curve.Oid?.Value)
+        return bits < MinRsaBits ? $"has an RSA key of {bits} bits: use at least {MinRsaBits}"
+            : bits is null && !TlsCurves.Contains(curveKey?.ExportParameters(includePrivateParameters: false).Curve.Oid?.Value)
                 ? "has a key that TLS 1.3 cannot use here: use RSA, or one of the curves P-256, P-384 and P-521"
             : null;
     }

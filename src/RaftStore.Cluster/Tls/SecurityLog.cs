@@ -20,4 +20,7 @@ internal static partial class SecurityLog
 
     [LoggerMessage(2704, LogLevel.Warning, "The certificate for {Purpose} in {Path} is likely to be refused. It {Fault}")]
     public static partial void CertificateFaulty(ILogger log, string purpose, string path, string fault);
+
+    [LoggerMessage(2706, LogLevel.Warning, "Refused the client at {Address} ({Suppressed} others since the last such line). Its certificate {Fault}")]
+    public static partial void ClientRefused(ILogger log, string? address, int suppressed, string fault);
 }

@@ -9,6 +9,9 @@ namespace RaftStore.Cluster.Tls;
 /// <param name="Authorities">The trusted CAs; null if this side does not ask for certificates.</param>
 internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X509Certificate2Collection? Authorities)
 {
+    private const string RsaOid = "1.2.840.113549.1.1.1";
+    private const string EllipticCurveOid = "1.2.840.10045.2.1";
+
     public DateTime NotAfter => Certificate.TargetCertificate.NotAfter.ToUniversalTime();
 
     /// <summary>The time at which any CA in the certificate's chain has expired, or all trusted CAs have expired, whichever comes first. Null if the files hold
@@ -19,11 +22,21 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
     public DateTime FirstExpiry => CaNotAfter < NotAfter ? CaNotAfter.Value : NotAfter;
 
     /// <summary>Reads the credentials from the text of PEM files.</summary>
-    /// <exception cref="CryptographicException">A certificate or key is missing, or the key does not match the certificate.</exception>
+    /// <exception cref="CryptographicException">A certificate or key is missing or unsupported, or the key does not match the certificate.</exception>
     public static TlsCredentials Read(string certificate, string key, string? authorities)
     {
         X509Certificate2Collection chain = [];
         chain.ImportFromPem(certificate);
+        if (chain is [var first, ..] && first.GetKeyAlgorithm() is not (RsaOid or EllipticCurveOid))
+        {
+            throw new CryptographicException("Its type of key is not supported: use RSA or ECDSA, not Ed25519 or RSA-PSS");
+        }
+
+        if (key.Contains("BEGIN ENCRYPTED", StringComparison.Ordinal) || key.Contains(",ENCRYPTED", StringComparison.Ordinal))
+        {
+            throw new CryptographicException("Its key is encrypted: remove the password with 'openssl pkey'");
+        }
+
         X509Certificate2 own = X509Certificate2.CreateFromPem(certificate, key);
         X509Certificate2Collection? trusted = null;
         if (authorities is not null)
@@ -32,7 +45,7 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
             trusted.ImportFromPem(authorities);
             if (trusted.Count == 0)
             {
-                throw new CryptographicException("the CA file holds no certificate");
+                throw new CryptographicException("The CA file holds no certificate in PEM format");
             }
         }
 

@@ -42,7 +42,7 @@ internal sealed class TlsFiles : IDisposable
         }
         catch (Exception e) when (IsBadFile(e))
         {
-            throw new SettingsException($"The certificate for {purpose} cannot be used: {Describe(e)} Check {_paths.Certificate} and {_paths.Key}.");
+            throw new SettingsException($"The certificate for {purpose} cannot be used: {Describe(e)} Check {FileNames}.");
         }
 
         Trust.Replace(_current.Authorities);
@@ -63,6 +63,8 @@ internal sealed class TlsFiles : IDisposable
 
     /// <summary>Closes connections whose CA is no longer trusted.</summary>
     public CaTrustMonitor Trust { get; } = new(grace: 2 * ReloadInterval);
+
+    private string FileNames => $"{_paths.Certificate} and {_paths.Key}{(_paths.Authorities is null ? "" : $" with the CA file {_paths.Authorities}")}";
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
@@ -97,7 +99,7 @@ internal sealed class TlsFiles : IDisposable
         }
         catch (Exception e) when (IsBadFile(e))
         {
-            SecurityLog.CertificateRefused(_log, Purpose, _paths.Certificate, Describe(e));
+            SecurityLog.CertificateRefused(_log, Purpose, FileNames, Describe(e));
         }
     }
 

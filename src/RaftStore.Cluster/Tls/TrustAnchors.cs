@@ -7,6 +7,9 @@ namespace RaftStore.Cluster.Tls;
 /// By default .NET trusts only roots. Both the server and kvctl use this class.</summary>
 public static class TrustAnchors
 {
+    /// <summary>The errors of a chain that leads to no trusted CA.</summary>
+    internal const X509ChainStatusFlags UnknownCa = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
+
     /// <summary>A policy that builds chains up to these CAs, and never downloads certificates.</summary>
     public static X509ChainPolicy PolicyFor(X509Certificate2Collection authorities)
     {
@@ -38,9 +41,8 @@ public static class TrustAnchors
     /// intermediate.</summary>
     public static X509ChainStatusFlags FaultsOf(X509Chain? chain)
     {
-        const X509ChainStatusFlags Unknown = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
-        X509ChainStatusFlags faults = chain?.ChainStatus.Aggregate(X509ChainStatusFlags.NoError, (all, one) => all | one.Status) ?? Unknown;
-        return chain is not null && AnchorOf(chain) is not null ? faults & ~Unknown : faults | X509ChainStatusFlags.UntrustedRoot;
+        X509ChainStatusFlags faults = chain?.ChainStatus.Aggregate(X509ChainStatusFlags.NoError, (all, one) => all | one.Status) ?? UnknownCa;
+        return chain is not null && AnchorOf(chain) is not null ? faults & ~UnknownCa : faults | X509ChainStatusFlags.UntrustedRoot;
     }
 
     /// <summary>The last certificate in the chain that is a trusted CA; null if there is none.</summary>

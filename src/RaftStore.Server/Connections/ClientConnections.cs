@@ -73,7 +73,7 @@ internal sealed class ClientConnections
         endpoint.Use(next => connection => AdmitAsync(connection, next));
         if (_node.ClientCertificates is { } certificates)
         {
-            new ClientTls(certificates, _node, _settings).AddTo(endpoint);
+            new ClientTls(certificates, _node, _settings, _log).AddTo(endpoint);
         }
 
         endpoint.Use(next => connection => _node.IsServing || !Http2Detection.IsHttp2(connection)

@@ -6,16 +6,19 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
+using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Server.Connections;
 
 /// <summary>TLS for clients. Each new connection uses the newest certificate. A connection is closed if the client certificate's CA is removed.</summary>
-internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings settings)
+internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings settings, ILogger log)
 {
     /// <summary>How long a connection stays open after the CA of its client certificate is removed. HTTP/1.1 can announce a close only in a response, so the
     /// server waits this long for one more request.</summary>
     private const int IdleMs = 1000;
+
+    private readonly LogThrottle _refusals = new(intervalMs: 1000);
 
     /// <summary>True if the CA of the client's certificate was removed, so the connection should close after this request.</summary>
     public static bool IsDistrusted(HttpContext context) => context.Features.Get<CertificateFeature>() is { End.IsCancellationRequested: true };
@@ -55,17 +58,28 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
 
             // Disable resumption if clients have certificates, because a resumed session lacks the client's intermediate CAs.
             AllowTlsResume = current.Authorities is null,
-            RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
-            {
-                if (certificate is null)
-                {
-                    return !settings.RequiresClientCertificates;
-                }
-
-                connection.Features.Set(new CertificateFeature(files.Trust.EndOf(chain)));
-                return TrustAnchors.FaultsOf(chain) == X509ChainStatusFlags.NoError;
-            },
+            RemoteCertificateValidationCallback = (_, certificate, chain, _) => Accepts(connection, certificate, chain),
         };
+    }
+
+    /// <summary>Validates a client's certificate. A refusal is logged, because the client only sees its connection close.</summary>
+    private bool Accepts(ConnectionContext connection, X509Certificate? certificate, X509Chain? chain)
+    {
+        string? fault = settings.RequiresClientCertificates ? "is missing: give the client one from a CA in --tls-client-ca" : null;
+        if (certificate is not null)
+        {
+            connection.Features.Set(new CertificateFeature(files.Trust.EndOf(chain)));
+            fault = CertificateChecks.DescribeClientFaults(TrustAnchors.FaultsOf(chain));
+        }
+
+        if (fault is not null && _refusals.TryPass(Environment.TickCount64, out int suppressed))
+        {
+            // Anybody can choose the subject.
+            string subject = string.Concat((certificate?.Subject ?? "").Take(200).Where(letter => !char.IsControl(letter)));
+            SecurityLog.ClientRefused(log, connection.RemoteEndPoint?.ToString(), suppressed, $"{subject} {fault}".TrimStart());
+        }
+
+        return fault is null;
     }
 
     private async Task CloseIfDistrustedAsync(ConnectionContext connection, ConnectionDelegate next, CancellationToken distrusted)

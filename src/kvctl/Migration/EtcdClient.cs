@@ -136,7 +136,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
     private string Describe(RpcException failure, bool isTransient, Uri endpoint) => failure.Status switch
     {
         { DebugException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } tls }
-            => $"TLS with {endpoint.Authority} failed: {tls.GetBaseException().Message}",
+            => $"TLS with {endpoint.Authority} failed: {tls.GetBaseException().Message.TrimEnd('.')}. Check {access.TlsOptionNames}.",
         _ when failure.Status.DebugException is HttpRequestException
             || (isTransient && !failure.Status.Detail.StartsWith("etcdserver", StringComparison.Ordinal))
             => $"{Name} does not respond. Is it up, and is this its client address?",

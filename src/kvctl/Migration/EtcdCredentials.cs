@@ -12,6 +12,9 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
 {
     private static readonly TimeSpan PingDelay = TimeSpan.FromSeconds(5);
 
+    /// <summary>Where the user sets <see cref="Tls"/>, for error messages.</summary>
+    public string TlsOptionNames { get; init; } = "--cacert, --cert and --key";
+
     /// <summary>The token to send if there is no <see cref="User"/>; null for none.</summary>
     public string? Token { get; init; }
 
@@ -35,7 +38,10 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
     {
         string? Variable(string name) => environment("ETCDCTL_" + name) is { Length: > 0 } value ? value : null;
         return new EtcdCredentials(
-            TlsFiles.Read(("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"), Variable("CACERT"), Variable("CERT"), Variable("KEY")), Variable("USER"));
+            TlsFiles.Read(("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"), Variable("CACERT"), Variable("CERT"), Variable("KEY")), Variable("USER"))
+        {
+            TlsOptionNames = "ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY",
+        };
     }
 
     /// <summary>Creates a channel that connects on first use.</summary>

@@ -51,6 +51,7 @@ internal sealed class SourceOptions
                 parsed.GetValue(_key)),
             parsed.GetValue(_user) is { } user ? $"{user}:{Credentials.Password(session.Io, $"Password of {user} at the source: ", PasswordVariable)}" : null)
         {
+            TlsOptionNames = $"{_caFile.Name}, {_certificate.Name} and {_key.Name}",
             Token = parsed.GetValue(_tokenFile) is { } path ? Credentials.ReadToken(_tokenFile.Name, path)
                 : certificate is null ? saved.TokenFor(endpoints) : null,
             ClusterId = EtcdCredentials.ParseClusterId(context?.ClusterId),

@@ -95,6 +95,61 @@ public sealed class CertificateChecksTests : IDisposable
         Assert.Contains(reason, faults.First(), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(30, true, "is CN=n1.store.test")]
+    [InlineData(30, false, "without the certificate of CN=issuing")]
+    [InlineData(-1, true, "its CA has expired")]
+    public void Renewal_ByANewIntermediate_NeedsAValidChain(int days, bool hasChain, string logged)
+    {
+        using TlsFiles files = Open(isForPeers: false);
+        using TestCa issuing = new("issuing", _ca, days);
+        (TlsPaths used, TlsPaths renewed) = (_ca.Issue("node", "n1.store.test"), issuing.Issue("node", "n1.store.test"));
+        File.WriteAllText(used.Certificate, $"{File.ReadAllText(renewed.Certificate)}\n{(hasChain ? File.ReadAllText(issuing.CaPath) : "")}");
+        File.Copy(renewed.Key, used.Key, overwrite: true);
+
+        files.Reload();
+
+        Assert.Contains(logged, _log.Lines.Last(), StringComparison.Ordinal);
+    }
+
+    // OpenSSL 3.0 validates such a chain, but fails every handshake with "ca md too weak".
+    [Fact]
+    public void Certificate_SignedWithSha1_IsRefusedOnBothPorts()
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        using X509Certificate2 made = new CertificateRequest("CN=n1", key, HashAlgorithmName.SHA1)
+            .Create(new X500DistinguishedName("CN=old"), new Sha1Signer(key), DateTime.Now, DateTime.Now.AddDays(1), [1]);
+        var read = TlsCredentials.Read(made.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem(), File.ReadAllText(_ca.CaPath));
+
+        Assert.All([CertificateChecks.ForPeers(read, Node), CertificateChecks.ForClients(read, current: null, Node)],
+            faults => Assert.Contains(faults, fault => fault.Contains("SHA-256", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public void Files_Unusable_AreNamedWithTheReason()
+    {
+        TlsPaths paths = _ca.Issue("node", "n1");
+        File.WriteAllText(_ca.CaPath, "");
+        Assert.Contains(_ca.CaPath, Error(), StringComparison.Ordinal);
+
+        using var key = ECDsa.Create();
+        File.WriteAllText(paths.Key, key.ExportEncryptedPkcs8PrivateKeyPem("secret", new(PbeEncryptionAlgorithm.Aes128Cbc, HashAlgorithmName.SHA256, 1)));
+        Assert.Contains("remove the password", Error(), StringComparison.Ordinal);
+
+        string Error() => Assert.Throws<SettingsException>(() => new TlsFiles(paths, "test", (_, _) => [], _log)).Message;
+    }
+
     private TlsFiles Open(bool isForPeers) => new(_ca.Issue("node", "n1.store.test"), "test",
         (next, current) => isForPeers ? CertificateChecks.ForPeers(next, Node) : CertificateChecks.ForClients(next, current, Node), _log);
+
+    /// <summary>.NET's own signers refuse SHA-1.</summary>
+    private sealed class Sha1Signer(ECDsa key) : X509SignatureGenerator
+    {
+        public override byte[] GetSignatureAlgorithmIdentifier(HashAlgorithmName hashAlgorithm) => Convert.FromHexString("300906072A8648CE3D0401");
+
+        public override byte[] SignData(byte[] data, HashAlgorithmName hashAlgorithm) =>
+            key.SignData(data, hashAlgorithm, DSASignatureFormat.Rfc3279DerSequence);
+
+        protected override PublicKey BuildPublicKey() => new(key);
+    }
 }

@@ -13,6 +13,7 @@ namespace RaftStore.Server.Tests.Security;
 public sealed class ClientTlsTests : IDisposable
 {
     private readonly TestCa _ca = new();
+    private readonly LineLogger _log = new();
 
     public void Dispose() => _ca.Dispose();
 
@@ -59,9 +60,16 @@ public sealed class ClientTlsTests : IDisposable
         using HttpClient nobody = Client(server);
 
         Assert.Equal(HttpStatusCode.OK, (await known.GetAsync("/livez")).StatusCode);
-        await Assert.ThrowsAnyAsync<HttpRequestException>(() => unknown.GetStringAsync("/livez"));
-        await Assert.ThrowsAnyAsync<HttpRequestException>(() => expired.GetStringAsync("/livez"));
-        await Assert.ThrowsAnyAsync<HttpRequestException>(() => nobody.GetStringAsync("/livez"));
+        await IsRefusedAsync(unknown, "certificate CN=me");
+        await IsRefusedAsync(expired, "CN=me or its CA has expired");
+        await IsRefusedAsync(nobody, "certificate is missing");
+
+        // Not every refusal is logged.
+        Task IsRefusedAsync(HttpClient client, string reason) => TestServer.UntilAsync(async () =>
+        {
+            await Assert.ThrowsAnyAsync<HttpRequestException>(() => client.GetStringAsync("/livez"));
+            return _log.Lines.Any(line => line.Contains(reason, StringComparison.Ordinal));
+        }, $"the log says '{reason}'");
     }
 
     [Fact]
@@ -174,8 +182,8 @@ public sealed class ClientTlsTests : IDisposable
         Assert.InRange(read.CaNotAfter!.Value, DateTime.UtcNow.AddDays(days - 1), DateTime.UtcNow.AddDays(days + 1));
     }
 
-    private static TestServer Start(TlsPaths paths, params (string Name, string Value)[] settings) =>
-        TestServer.Start([("listen", "https://127.0.0.1:0"), ("tls-cert", paths.Certificate), ("tls-key", paths.Key), .. settings]);
+    private TestServer Start(TlsPaths paths, params (string Name, string Value)[] settings) =>
+        TestServer.StartLogging(_log, [("listen", "https://127.0.0.1:0"), ("tls-cert", paths.Certificate), ("tls-key", paths.Key), .. settings]);
 
     private HttpClient Client(TestServer server, TlsPaths? own = null)
     {

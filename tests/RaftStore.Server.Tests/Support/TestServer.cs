@@ -14,12 +14,12 @@ internal sealed class TestServer : IAsyncDisposable
     /// <summary>Logs nothing until a test adds a provider.</summary>
     private readonly LoggerFactory _loggers = new([], new LoggerFilterOptions { MinLevel = LogLevel.Error });
 
-    private TestServer(Dictionary<string, string> settings)
+    private TestServer(Dictionary<string, string> settings, ILoggerFactory? log)
     {
         _data = Directory.CreateTempSubdirectory("raftstore-test-");
         settings.TryAdd("heartbeat-interval", "15ms");
         settings.TryAdd("election-timeout-min", "150ms");
-        RaftStoreServerOptions options = new() { DataDirectory = Path.Combine(_data.FullName, "node"), Flags = settings, LoggerFactory = _loggers };
+        RaftStoreServerOptions options = new() { DataDirectory = Path.Combine(_data.FullName, "node"), Flags = settings, LoggerFactory = log ?? _loggers };
         _server = RaftStoreServer.StartAsync(options).GetAwaiter().GetResult();
         BaseAddress = _server.ClientUrls.Single();
         Client = new HttpClient(new SocketsHttpHandler { AllowAutoRedirect = false }) { BaseAddress = BaseAddress, Timeout = Deadline };
@@ -40,8 +40,11 @@ internal sealed class TestServer : IAsyncDisposable
     }
 
     /// <summary>Starts a node.</summary>
-    public static TestServer Start(params (string Name, string Value)[] settings)
-        => new(settings.ToDictionary(setting => setting.Name, setting => setting.Value));
+    public static TestServer Start(params (string Name, string Value)[] settings) => StartLogging(log: null, settings);
+
+    /// <summary>Starts a node that writes all its log lines to <paramref name="log"/>.</summary>
+    public static TestServer StartLogging(ILoggerFactory? log, params (string Name, string Value)[] settings)
+        => new(settings.ToDictionary(setting => setting.Name, setting => setting.Value), log);
 
     /// <summary>A service of the server.</summary>
     public T Service<T>()
