@@ -25,6 +25,13 @@ public sealed class NoLeaderTests
         Assert.Equal(StatusCode.Unavailable, (await etcd.RefusalAsync(EtcdMethods.Txn, new TxnRequest { Success = [stale], Failure = [linearizable] })).Code);
         WatchRequest watch = new() { CreateRequest = new WatchCreateRequest { Key = Bytes("k"), StartRevision = 1 } };
         Assert.Equal("etcdserver: no leader", (await etcd.RefusalAsync(EtcdMethods.Watch, watch, [new("hasleader", "true")])).Message);
+        using HttpClient gateway = new() { DefaultRequestHeaders = { { "Grpc-Metadata-hasleader", "true" } } };
+        Assert.Equal(503, (int)(await gateway.PostAsync(new Uri(new Uri(left.ClientAddress), "/v3/watch"), new StringContent("{}"))).StatusCode);
+
+        using var progress = etcd.Open(EtcdMethods.Watch);
+        await progress.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new() });
+        Assert.Equal(read.Header!.Revision, (await NextAsync(progress)).Header!.Revision);
+        Assert.Equal(read.Header.Revision, (await etcd.CallAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest())).Header!.Revision);
     }
 
     // As etcd 3.5.30 does. Its Go client does not repeat a write.

@@ -5,7 +5,7 @@ using RaftStore.Server.Connections;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Prevents DNS rebinding, in which a web page points its own host name at this node. Only HTTP/1.1 without TLS is vulnerable to DNS rebinding. With
-/// TLS, the browser rejects this node's certificate, and browsers use HTTP/2 only over TLS. The filter ignores ports.</summary>
+/// TLS, the browser rejects this node's certificate, and browsers use HTTP/2 only over TLS. The filter ignores ports and trailing dots.</summary>
 internal sealed class HostFilter
 {
     private readonly FrozenSet<string>.AlternateLookup<ReadOnlySpan<char>> _hosts;
@@ -29,7 +29,7 @@ internal sealed class HostFilter
         }
 
         _allowsAny = hosts.Contains("*");
-        _hosts = hosts.ToFrozenSet(StringComparer.OrdinalIgnoreCase).GetAlternateLookup<ReadOnlySpan<char>>();
+        _hosts = hosts.Select(host => host.TrimEnd('.')).ToFrozenSet(StringComparer.OrdinalIgnoreCase).GetAlternateLookup<ReadOnlySpan<char>>();
     }
 
     /// <summary>True if a request may be served.</summary>
@@ -40,7 +40,7 @@ internal sealed class HostFilter
     public bool Allows(string? header)
     {
         ReadOnlySpan<char> host = WithoutPort(header);
-        return _allowsAny || string.IsNullOrEmpty(header) || _hosts.Contains(host) || IPAddress.IsValid(host);
+        return _allowsAny || string.IsNullOrEmpty(header) || _hosts.Contains(host.TrimEnd('.')) || IPAddress.IsValid(host);
     }
 
     private static ReadOnlySpan<char> WithoutPort(ReadOnlySpan<char> header)

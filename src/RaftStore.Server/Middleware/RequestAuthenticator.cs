@@ -11,10 +11,12 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
     /// request.</summary>
     public const string ProxiedHeader = "RaftStore-Proxied";
 
-    /// <summary>The header in which etcd's clients send their token.</summary>
-    private const string EtcdHeader = "token";
-
     private const string Basic = "Basic ";
+
+    // The headers that may hold credentials; the first one present wins. etcd prefers its own, so a proxy in front of it may use Authorization.
+    private static readonly string[] HttpHeaders = ["Authorization", "token"];
+    private static readonly string[] GrpcHeaders = ["token", "Authorization"];
+    private static readonly string[] GatewayHeaders = ["Grpc-Metadata-Token", "Grpc-Metadata-Authorization", .. HttpHeaders];
 
     /// <summary>True if other machines can reach the node without a client certificate. Until authentication is enabled, a node that other machines can reach
     /// without a certificate serves only local clients.</summary>
@@ -41,18 +43,34 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
                 "Nobody has turned on authentication yet, so this node only serves its own machine. Run 'kvctl auth enable' there.")));
         }
 
-        IHeaderDictionary headers = context.Request.Headers;
-        StringValues credentials = headers.Authorization is { Count: > 0 } standard ? standard : headers[EtcdHeader];
-        if (credentials.Count > 0)
+        if (CredentialsOf(context, request) is { } credentials)
         {
-            string text = credentials.ToString();
-            return text.StartsWith(Basic, StringComparison.OrdinalIgnoreCase)
-                ? authenticator.LogInAsync(anonymous, text[Basic.Length..])
-                : authenticator.IdentifyAsync(anonymous, rules, text, extendsLogin: request.Policy.IsEtcd);
+            if (!credentials.StartsWith(Basic, StringComparison.OrdinalIgnoreCase))
+            {
+                return authenticator.IdentifyAsync(anonymous, rules, credentials, extendsLogin: request.Policy.IsEtcd);
+            }
+
+            // As in etcd, a password is ignored while authentication is off. It may be meant for a proxy.
+            bool isIgnored = rules is { IsEnabled: false } && (request.Policy.IsEtcd || request.Permission == RequiredPermission.Metrics);
+            return isIgnored ? new((anonymous, null)) : authenticator.LogInAsync(anonymous, credentials[Basic.Length..]);
         }
 
-        return new((rules is { IsEnabled: true } && !headers.ContainsKey(ProxiedHeader)
+        return new((rules is { IsEnabled: true } && !context.Request.Headers.ContainsKey(ProxiedHeader)
             ? authenticator.Identify(anonymous, rules, context.Connection.ClientCertificate) : anonymous, null));
+    }
+
+    /// <summary>The token or the password of a request, as it was sent; null if there is none.</summary>
+    public static string? CredentialsOf(HttpContext context, ApiRequest request)
+    {
+        foreach (string name in request.Policy.IsGrpc ? GrpcHeaders : request.Policy.IsEtcd ? GatewayHeaders : HttpHeaders)
+        {
+            if (context.Request.Headers.TryGetValue(name, out StringValues credentials))
+            {
+                return credentials.ToString();
+            }
+        }
+
+        return null;
     }
 
     private static bool IsThisMachine(ConnectionInfo connection) => connection.RemoteIpAddress is not { } remote

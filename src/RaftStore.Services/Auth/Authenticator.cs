@@ -61,7 +61,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
     /// <param name="extendsLogin">True to extend a login token's expiry to <c>--login-ttl</c> from now, as etcd does.</param>
     public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(Caller anonymous, AuthView? rules, string presented, bool extendsLogin)
     {
-        ReadOnlySpan<char> token = (presented.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? presented.AsSpan(Bearer.Length) : presented).Trim();
+        ReadOnlySpan<char> token = TokenIn(presented);
         if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out ValidatedToken? known) || known.Rules != rules || known.ExpiresMs <= NowMs)
         {
             return FindAsync(anonymous, token.ToString(), extendsLogin);
@@ -74,6 +74,18 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
 
         return new((known.Caller with { From = anonymous.From, Port = anonymous.Port }, null));
     }
+
+    /// <summary>Extends a login token's expiry to <c>--login-ttl</c> from now. Does nothing if the token is not valid on this node.</summary>
+    public async ValueTask ExtendLoginAsync(string presented)
+    {
+        if (Find(TokenHash.Of(TokenIn(presented).ToString()), out _) is not null)
+        {
+            await IdentifyAsync(new Caller(0, null, null), permissions.Rules, presented, extendsLogin: true);
+        }
+    }
+
+    private static ReadOnlySpan<char> TokenIn(string presented) =>
+        (presented.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? presented.AsSpan(Bearer.Length) : presented).Trim();
 
     /// <summary>Extends a login token's lifetime in the background. The new lifetime is 1/8 longer than the login TTL, so that most later requests need not
     /// write another extension to the Raft log.</summary>

@@ -91,6 +91,7 @@ public sealed class LimitTests(OneNode node)
     [InlineData("[::1]:7400", true)]
     [InlineData("store.example", true)]
     [InlineData("Store.Example:80", true)]
+    [InlineData("store.example.:80", true)]
     [InlineData("evil.example", false)]
     [InlineData("localhost.evil.example", false)]
     [InlineData("store.example.evil", false)]

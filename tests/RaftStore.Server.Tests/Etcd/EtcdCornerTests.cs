@@ -198,6 +198,64 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         Assert.Equal(StatusCode.Unauthenticated, (await etcd.RefusalAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k") }, unused)).Code);
     }
 
+    [Fact]
+    public async Task Token_UsedOnlyOnAStream_OutlivesItsTimeToLive()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("login-ttl", "4s"));
+        using EtcdCaller etcd = new(server.BaseAddress);
+        await EnableAuthAsync(etcd);
+        Metadata polling = await LogInAsync(etcd, "root", "secret");
+        long lease = (await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 8 }, polling)).Id;
+        Metadata streaming = await LogInAsync(etcd, "root", "secret");
+        using var renewals = etcd.Open(EtcdMethods.LeaseKeepAlive, streaming);
+
+        await TestServer.UntilAsync(async () =>
+        {
+            await renewals.RequestStream.WriteAsync(new() { Id = 1 });
+            await NextAsync(renewals);
+            return (await etcd.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = lease }, polling)).Ttl == -1;
+        }, "8 s have passed");
+
+        Assert.Equal(0, (await etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k") }, streaming)).Count);
+    }
+
+    [Fact]
+    public async Task Authorization_MeantForAProxy_IsIgnored()
+    {
+        const string Range = """{"key":"aw=="}""";
+        _server.Client.DefaultRequestHeaders.Authorization = new("Basic", "YTpi");
+        Assert.Equal(200, await PostAsync("/v3/kv/range", Range));
+        Assert.True((await _server.Client.GetAsync("/metrics")).IsSuccessStatusCode);
+
+        await EnableAuthAsync(_etcd);
+        Metadata root = await LogInAsync(_etcd, "root", "secret");
+
+        Assert.Equal(400, await PostAsync("/v3/kv/range", Range));
+        Assert.Equal(200, await PostAsync("/v3/kv/range", Range, ("Grpc-Metadata-Token", root[0].Value)));
+        Assert.Equal(0, (await _etcd.CallAsync(EtcdMethods.Range, new() { Key = Bytes("k") }, [.. root, new("authorization", "Bearer proxy")])).Count);
+    }
+
+    [Theory]
+    [InlineData("200m", 504)]
+    [InlineData("1S", 504)]
+    [InlineData("1s", 400)]
+    public async Task Lock_ThroughTheGateway_EndsAtItsTimeout(string timeout, int status)
+    {
+        const string Lock = """{"name":"aw=="}""";
+        Assert.Equal(200, await PostAsync("/v3/lock/lock", Lock, ("Grpc-Timeout", "99999999H")));
+
+        Assert.Equal(status, await PostAsync("/v3/lock/lock", Lock, ("Grpc-Timeout", timeout)));
+
+        await TestServer.UntilAsync(async () => (await _etcd.ListAsync("k/")).Count == 1, "the waiter has left the queue");
+    }
+
+    // A difference: in etcd, such a comparison holds.
+    [Theory]
+    [InlineData("target")]
+    [InlineData("result")]
+    public async Task Compare_WithAnUndefinedEnum_IsRefused(string field) =>
+        Assert.Equal(400, await PostAsync("/v3/kv/txn", $$"""{"compare":[{"key":"aw==","{{field}}":9}]}"""));
+
     private static RequestOp Put(string key, long lease = 0) => new() { RequestPut = new PutRequest { Key = Bytes(key), Lease = lease } };
 
     private static async Task EnableAuthAsync(EtcdCaller etcd)
@@ -209,6 +267,14 @@ public sealed class EtcdCornerTests : IAsyncLifetime
 
     private static async Task<Metadata> LogInAsync(EtcdCaller etcd, string name, string password)
         => [new("token", (await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = name, Password = password })).Token!)];
+
+    private async Task<int> PostAsync(string path, string body, params (string Name, string Value)[] headers)
+    {
+        using HttpRequestMessage request = new(HttpMethod.Post, path) { Content = new StringContent(body) };
+        Array.ForEach(headers, header => request.Headers.Add(header.Name, header.Value));
+        using HttpResponseMessage response = await _server.Client.SendAsync(request);
+        return (int)response.StatusCode;
+    }
 
     private Task<TxnResponse> TxnAsync(params RequestOp[] operations) => _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. operations] });
 

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Server.Tests.Support;
@@ -151,21 +152,40 @@ public sealed class EtcdKvTests(OneNode node) : IDisposable
             await _etcd.RefusalAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "root", Password = "x" }));
 
     // etcdctl 3.4.23 names its first endpoint to every node, and a load balancer passes its own name on.
-    [Fact]
-    public async Task AnyCall_ForeignHost_IsServed()
+    [Theory]
+    [InlineData("etcd.default.svc:2379")]
+    [InlineData("[::1]:2379")]
+    [InlineData("[::]:2379")]
+    [InlineData(":2379")]
+    [InlineData("http://a:1")]
+    [InlineData("#initially=[a:1;b:2]")]
+    [InlineData("a:1,b:2")]
+    [InlineData("/run/etcd.sock")]
+    [InlineData("[fe80::1%eth0]:2379")]
+    public async Task AnyCall_ForeignHost_IsServed(string authority)
     {
-        using HttpRequestMessage request = new(HttpMethod.Post, node.BaseAddress + "etcdserverpb.KV/Range")
+        // HttpClient sends only valid authorities, so these are raw frames: empty settings, the headers, and a request for the key "a".
+        string[] fields =
+            [":method", "POST", ":scheme", "http", ":path", "/etcdserverpb.KV/Range", ":authority", authority, "content-type", "application/grpc"];
+        byte[] headers = [.. fields.Chunk(2).SelectMany(field => Bytes($"\0{(char)field[0].Length}{field[0]}{(char)field[1].Length}{field[1]}").ToArray())];
+        using TcpClient connection = new("127.0.0.1", node.BaseAddress.Port);
+        await connection.GetStream().WriteAsync((byte[])
+        [
+            .. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, 0, 0, 0, 4, 0, 0, 0, 0, 0,
+            0, 0, (byte)headers.Length, 1, 4, 0, 0, 0, 1, .. headers,
+            0, 0, 8, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 3, 0x0A, 1, (byte)'a',
+        ]);
+
+        // Only a call that succeeds gets a DATA frame.
+        const byte Data = 0, Reset = 3;
+        byte[] frame = new byte[9];
+        do
         {
-            Version = new Version(2, 0),
-            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-            Content = new ByteArrayContent([0, 0, 0, 0, 3, 0x0A, 1, (byte)'a']),
-        };
-        request.Content.Headers.ContentType = new("application/grpc");
-        request.Headers.Host = "etcd.default.svc:2379";
-
-        using HttpResponseMessage response = await node.Client.SendAsync(request);
-
-        Assert.Equal("0", response.TrailingHeaders.GetValues("grpc-status").Single());
+            await connection.GetStream().ReadExactlyAsync(frame);
+            await connection.GetStream().ReadExactlyAsync(new byte[(frame[1] << 8) + frame[2]]);
+            Assert.NotEqual(Reset, frame[3]);
+        }
+        while (frame[3] != Data);
     }
 
     // As in rpc.proto of etcd 3.7. Kubernetes 1.37 asks for this first.

@@ -10,6 +10,8 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
     /// <summary>Clients set this metadata key to <c>true</c> so that their calls fail while there is no leader.</summary>
     private const string LeaderHeader = "hasleader";
 
+    private const string GatewayLeaderHeader = "Grpc-Metadata-" + LeaderHeader;
+
     /// <summary>A stream ends after this many election timeouts without a leader.</summary>
     private const int MaxTimeouts = 3;
 
@@ -63,11 +65,12 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
             : call.Cancelled.IsCancellationRequested ? new OperationCanceledException() : EtcdErrors.NoLeader();
     }
 
-    private static bool WantsLeader(HttpContext context) => context.Request.Headers.TryGetValue(LeaderHeader, out var wanted) && wanted == "true";
+    private static bool WantsLeader(HttpContext context) =>
+        context.Request.Headers[LeaderHeader] == "true" || context.Request.Headers[GatewayLeaderHeader] == "true";
 
     private void CheckLeader(HttpContext context)
     {
-        if (WantsLeader(context) && node.Status.IsLeaderless)
+        if (node.Status.IsLeaderless && WantsLeader(context))
         {
             throw EtcdErrors.NoLeader();
         }

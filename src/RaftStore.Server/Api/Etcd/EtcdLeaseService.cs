@@ -103,10 +103,10 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         };
     }
 
-    /// <summary>Lists all leases.</summary>
+    /// <summary>Lists all leases. As in etcd, this needs no leader.</summary>
     public async Task<LeaseLeasesResponse> LeasesAsync(EtcdCall call, LeaseLeasesRequest request)
     {
-        KvView view = await ReadAsync(call);
+        KvView view = await ReadAsync(call, new ReadConstraints(IsStale: node.Status.IsLeaderless));
         AccountPermissions permissions = view.Table<AuthView>().PermissionsOf(call.Service.Caller.Account);
         if (!permissions.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.Keys.All(key => permissions.MayRead(key))))
         {
@@ -133,9 +133,9 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             : new LeaseKeepAliveResponse { Header = header, Id = id, Ttl = (outcome.Result.Lease?.TtlMs ?? 0) / 1000 };
     }
 
-    private async Task<KvView> ReadAsync(EtcdCall call)
+    private async Task<KvView> ReadAsync(EtcdCall call, ReadConstraints constraints = default)
     {
-        ReadOutcome read = await store.ReadAsync(call.Service, default);
+        ReadOutcome read = await store.ReadAsync(call.Service, constraints);
         return read.Problem is { } refused ? throw EtcdErrors.Of(refused) : read.View!;
     }
 }

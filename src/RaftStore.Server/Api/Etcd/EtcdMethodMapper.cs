@@ -9,7 +9,8 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>Maps each method of etcd's API to a gRPC endpoint and to JSON gateway endpoints. All endpoints of one method share a handler and a
 /// policy.</summary>
 internal sealed class EtcdMethodMapper(
-    EtcdInterceptor interceptor, JsonGateway gateway, MessageMemoryLimiter memory, IErrorFormat errors, InternalErrorReporter internalErrors)
+    EtcdInterceptor interceptor, JsonGateway gateway, MessageMemoryLimiter memory, IErrorFormat errors, InternalErrorReporter internalErrors,
+    Authenticator authenticator)
     : IServiceMethodProvider<EtcdMethodMapper>
 {
     private static readonly string[] GatewayPrefixes = ["/v3", "/v3beta"];
@@ -56,7 +57,7 @@ internal sealed class EtcdMethodMapper(
                 context, request, (call, requests, responses) => handler(call, new ListStreamReader<TRequest>(requests), responses)),
             (grpc, metadata) => grpc.AddDuplexStreamingMethod(
                 memory.LimitDecoding(method), metadata,
-                (_, requests, responses, context) => StreamAsync(context, call => handler(call, requests, responses)))));
+                (_, requests, responses, context) => StreamAsync(context, call => handler(call, ExtendingLogin(call.Http!, requests), responses)))));
 
     /// <summary>Maps the methods that have been added.</summary>
     public void MapAll(IEndpointRouteBuilder routes)
@@ -100,6 +101,10 @@ internal sealed class EtcdMethodMapper(
     /// <summary>gRPC calls ignore the idempotency and fence headers of the HTTP API.</summary>
     private static EtcdCall CallOf(HttpContext context, CancellationToken cancelled) =>
         new(ApiRequest.Of(context).Call with { Guard = null }, cancelled) { Http = context };
+
+    private IAsyncStreamReader<T> ExtendingLogin<T>(HttpContext context, IAsyncStreamReader<T> requests) =>
+        RequestAuthenticator.CredentialsOf(context, ApiRequest.Of(context)) is { } token
+            ? new LoginExtendingReader<T>(requests, authenticator, token) : requests;
 
     private EtcdMethod Add(RequiredPermission permission, EtcdMethod method)
     {
@@ -152,6 +157,19 @@ internal sealed class EtcdMethodMapper(
         InvalidOperationException when context.CancellationToken.IsCancellationRequested => new OperationCanceledException(),
         _ => EtcdErrors.Of(internalErrors.Report(context.Method, exception)),
     };
+
+    /// <summary>Counts each request on a stream as a use of its token. So a client that only renews a lease stays logged in, as with etcd.</summary>
+    private sealed class LoginExtendingReader<T>(IAsyncStreamReader<T> requests, Authenticator authenticator, string token) : IAsyncStreamReader<T>
+    {
+        public T Current => requests.Current;
+
+        public async Task<bool> MoveNext(CancellationToken cancellationToken)
+        {
+            bool hasNext = await requests.MoveNext(cancellationToken);
+            await authenticator.ExtendLoginAsync(token);
+            return hasNext;
+        }
+    }
 
     /// <summary>Presents the messages of a JSON request as a stream.</summary>
     private sealed class ListStreamReader<T>(List<T> messages) : IAsyncStreamReader<T>

@@ -61,14 +61,16 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
             CompareTarget.Create => (KvCompareTarget.CreateRevision, compare.CreateRevision),
             CompareTarget.Mod => (KvCompareTarget.ModRevision, compare.ModRevision),
             CompareTarget.Lease => (KvCompareTarget.Lease, compare.Lease),
-            _ => (KvCompareTarget.Value, 0),
+            CompareTarget.Value => (KvCompareTarget.Value, 0),
+            _ => throw EtcdErrors.Invalid("invalid compare target"),
         };
         KvCompareOperator how = compare.Result switch
         {
             CompareResult.Equal => KvCompareOperator.Equal,
             CompareResult.Greater => KvCompareOperator.Greater,
             CompareResult.Less => KvCompareOperator.Less,
-            _ => KvCompareOperator.NotEqual,
+            CompareResult.NotEqual => KvCompareOperator.NotEqual,
+            _ => throw EtcdErrors.Invalid("invalid compare result"),
         };
         return new KvCompare(
             compare.Key, compare.RangeEnd.IsEmpty ? null : range, target, how, number, target == KvCompareTarget.Value ? compare.Value : default);

@@ -27,7 +27,8 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         try
         {
             interceptor.Check(context, requests[0]);
-            TResponse message = await handler(new EtcdCall(request.Call, context.RequestAborted) { Http = context }, requests[0]);
+            TResponse message = default!;
+            await RunWithTimeoutAsync(context, async end => message = await handler(new EtcdCall(request.Call, end) { Http = context }, requests[0]));
             if (await memory.HoldAsync(context, message, isJson: true))
             {
                 context.Response.ContentType = MediaTypes.Json;
@@ -66,8 +67,8 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         try
         {
             context.Response.BeginStream(MediaTypes.Json);
-            EtcdCall own = new(request.Call, context.RequestAborted);
-            await interceptor.RunStreamAsync(context, own, call => handler(call, requests, new LineWriter<TResponse>(context.Response)));
+            await RunWithTimeoutAsync(context, end => interceptor.RunStreamAsync(
+                context, new EtcdCall(request.Call, end), call => handler(call, requests, new LineWriter<TResponse>(context.Response))));
         }
         catch (RpcException refused)
         {
@@ -75,6 +76,38 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         }
 
         return null;
+    }
+
+    /// <summary>Runs a call that is cancelled when the client disconnects, or after the time in the header <c>Grpc-Timeout</c>.</summary>
+    private static async Task RunWithTimeoutAsync(HttpContext context, Func<CancellationToken, Task> call)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
+        end.CancelAfter(ParseTimeoutMs(context.Request.Headers.GrpcTimeout.ToString()));
+        try
+        {
+            await call(end.Token);
+        }
+        catch (OperationCanceledException) when (end.IsCancellationRequested && !context.RequestAborted.IsCancellationRequested)
+        {
+            throw new RpcException(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded"));
+        }
+    }
+
+    /// <summary>Parses a timeout in the format of "gRPC over HTTP2". No timeout, 0, and more than 24 days all give <see cref="Timeout.Infinite"/>.</summary>
+    private static int ParseTimeoutMs(string header)
+    {
+        if (header.Length == 0)
+        {
+            return Timeout.Infinite;
+        }
+
+        double unitMs = header[^1] switch { 'H' => 3_600_000, 'M' => 60_000, 'S' => 1000, 'm' => 1, 'u' => 1e-3, 'n' => 1e-6, _ => 0 };
+        if (unitMs == 0 || !ulong.TryParse(header.AsSpan(..^1), CultureInfo.InvariantCulture, out ulong count))
+        {
+            throw new RpcException(new Status(StatusCode.InvalidArgument, "invalid grpc-timeout: give a number and a unit, such as 5S"));
+        }
+
+        return Math.Ceiling(count * unitMs) is > 0 and <= int.MaxValue and double timeoutMs ? (int)timeoutMs : Timeout.Infinite;
     }
 
     private static ReadOnlyMemory<byte> Encode<T>(T message)

@@ -296,8 +296,9 @@ internal sealed class WatchSession(
         for (bool isSent = false; !isSent; pause = pause < MaxProgressDelay ? pause * 2 : pause)
         {
             await Task.Delay(pause, _end.Token);
-            // Get the revision from a linearizable read, because the client may know of writes that this node has not applied yet.
-            if ((await store.ReadAsync(call.Service, default)).View is not { Revision: var revision })
+
+            // The read is linearizable while there is a leader, because the client may know of writes that this node has not applied yet.
+            if ((await store.ReadAsync(call.Service, new ReadConstraints(IsStale: node.Status.IsLeaderless))).View is not { Revision: var revision })
             {
                 continue;
             }
