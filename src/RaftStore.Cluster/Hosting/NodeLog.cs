@@ -95,6 +95,11 @@ internal static partial class NodeLog
         "Rules version {Version} is in force. Builds that lack it can no longer run in this cluster (term {Term}, applied index {AppliedIndex})")]
     public static partial void RulesRaised(ILogger log, int version, long term, long appliedIndex);
 
+    [LoggerMessage(2376, LogLevel.Information,
+        "History was compacted up to revision {Revision} to make space, so watches cannot resume before it. To keep more history, raise the setting "
+        + "historyPercent or the quota (applied index {AppliedIndex})")]
+    public static partial void HistoryEvicted(ILogger log, long revision, long appliedIndex);
+
     [LoggerMessage(2340, LogLevel.Warning,
         "The store is nearly full: it uses {UsedBytes} bytes of a quota of {LimitBytes}. At the quota, puts are refused. Delete keys, or raise --max-memory "
         + "of the smallest voter, and the setting quotaBytes or --quota if you set them (applied index {AppliedIndex})")]

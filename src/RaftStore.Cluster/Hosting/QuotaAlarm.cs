@@ -1,19 +1,28 @@
+using RaftStore.Cluster.Limits;
 using RaftStore.Kv.Reads;
 
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>Logs when the store is nearly full, before puts are refused. To avoid repeated warnings, the threshold for clearing the alarm is lower than the
-/// threshold for raising it. Not thread-safe.</summary>
+/// threshold for raising it. It also logs, at most once an hour, that history was compacted for lack of space. Not thread-safe.</summary>
 /// <param name="ownBytes">The node's own quota; 0 for none.</param>
 internal sealed class QuotaAlarm(ILogger log, long ownBytes)
 {
     private const int QuietPercent = 85;
 
+    private readonly LogThrottle _evictions = new(intervalMs: 3_600_000);
+    private long _evictedRevision;
     private bool _isOn;
 
     /// <summary>Logs if the store has crossed a threshold since the last call.</summary>
     public void Check(KvView view)
     {
+        if (view.EvictedRevision > _evictedRevision && _evictions.TryPass(view.ClusterTimeMs, out _))
+        {
+            NodeLog.HistoryEvicted(log, view.EvictedRevision, view.AppliedIndex);
+        }
+
+        _evictedRevision = view.EvictedRevision;
         QuotaUsage use = QuotaUsage.Of(view, ownBytes);
         if (!_isOn && use.IsNearlyFull)
         {

@@ -18,7 +18,7 @@ public sealed class KvView
         ChangeCount = state.Versions.Events.End;
         KeyCount = state.Totals.LiveKeys;
         (UsedBytes, LiveBytes, HistoryBytes) = (state.UsedBytes, state.LiveBytes, state.HistoryBytes);
-        (HasDroppedRevision, IsFull) = (state.HasDroppedRevision, state.IsFull);
+        (HasDroppedRevision, IsFull, EvictedRevision) = (state.HasDroppedRevision, state.IsFull, state.EvictedRevision);
     }
 
     /// <summary>The revision of the store.</summary>
@@ -67,6 +67,9 @@ public sealed class KvView
     /// <summary>True after a write is refused for exceeding the quota. The store stops being full when space is freed, or when a write that needs space
     /// succeeds. Not replicated.</summary>
     public bool IsFull { get; }
+
+    /// <summary>The latest revision that was compacted because history lacked space; 0 if none was since the store was loaded. Not replicated.</summary>
+    public long EvictedRevision { get; }
 
     /// <summary>True if readers can still list the changes made at <see cref="StateSummary.DroppedRevision"/>.</summary>
     internal bool HasDroppedRevision { get; }

@@ -151,6 +151,9 @@ internal sealed class KvState
     /// <inheritdoc cref="Reads.KvView.IsFull"/>
     internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _freeBytesAtRefusal;
 
+    /// <inheritdoc cref="Reads.KvView.EvictedRevision"/>
+    internal long EvictedRevision { get; private set; }
+
     /// <summary>The id of the latest change. A read as of this id sees the current state.</summary>
     internal ChangeId LastChange => _hasRevision ? new ChangeId(Revision, _changes - 1) : ChangeId.EndOf(Revision);
 
@@ -294,6 +297,7 @@ internal sealed class KvState
                 (_droppedBytes, HasDroppedRevision) = (0, true);
             }
 
+            EvictedRevision = oldest.ModRevision > CompactedRevision && IsHistoryTooLarge ? oldest.ModRevision : EvictedRevision;
             DroppedRevision = oldest.ModRevision;
             CompactedRevision = Math.Max(CompactedRevision, DroppedRevision);
             _oldestEvent++;

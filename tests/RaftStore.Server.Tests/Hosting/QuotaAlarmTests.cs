@@ -37,6 +37,24 @@ public sealed class QuotaAlarmTests
             ? "nearly full" : line.Contains("has space again", StringComparison.Ordinal) ? "has space again" : line));
     }
 
+    [Fact]
+    public void History_CompactedToMakeSpace_IsLoggedOnce()
+    {
+        using LineLogger log = new();
+        QuotaAlarm alarm = new(log, ownBytes: 0);
+        KvStore store = new();
+        Apply(store, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 4 << 20)]));
+
+        for (int i = 0; i < 1500; i++)
+        {
+            Apply(store, PutCommand.Encode("a"u8, new byte[1000]));
+            alarm.Check(store.Current);
+            Assert.Equal(store.Current.CompactedRevision == 0, log.Lines.IsEmpty);
+        }
+
+        Assert.Contains("historyPercent", Assert.Single(log.Lines), StringComparison.Ordinal);
+    }
+
     private static void Apply(KvStore store, ReadOnlySpan<byte> command)
     {
         KvResult result = store.Apply(store.Current.AppliedIndex + 1, 0, command);
