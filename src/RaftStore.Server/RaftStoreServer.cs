@@ -164,7 +164,8 @@ public sealed class RaftStoreServer : IAsyncDisposable
         }
         catch (IOException exception) when (exception.InnerException is AddressInUseException)
         {
-            throw new SettingsException($"{exception.Message.TrimEnd('.')}. Stop the program that uses it, or choose another address with {flags}.");
+            throw new SettingsException($"{exception.Message.TrimEnd('.')}. Stop the program that uses it, or choose another address with {flags}."
+                + (_settings.Listen.Length > 1 ? " Its addresses must not overlap: [::] includes 0.0.0.0, which includes every IPv4 address." : ""));
         }
         catch (SocketException exception)
         {

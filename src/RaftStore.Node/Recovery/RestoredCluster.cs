@@ -22,16 +22,19 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     /// <summary>The only member's id. Member ids start again at 1, because the restored cluster has a new cluster id.</summary>
     private static readonly NodeId OnlyMember = new(1);
 
-    /// <summary>The command line that starts the member. The command line ends with a note about TLS, unless the member uses a loopback address.</summary>
+    /// <summary>The command line that starts the member; see <see cref="PeerFlags"/>.</summary>
     /// <param name="path">The member's data directory.</param>
-    public string StartCommand(string path)
+    public string StartCommand(string path) => $"raftstore --name {Name} --data {path} {PeerFlags(PeerAddress)}";
+
+    /// <summary>The end of a command line that starts a member. A note about TLS follows on the next line, unless the address is on loopback.</summary>
+    /// <param name="peerAddress">The member's <c>HOST:PORT</c>.</param>
+    public static string PeerFlags(string peerAddress)
     {
-        int colon = PeerAddress.LastIndexOf(':');
-        string host = PeerAddress[..colon];
-        string start = $"raftstore --name {Name} --data {path} --peer-listen";
+        int colon = peerAddress.LastIndexOf(':');
+        string host = peerAddress[..colon];
         return host == "localhost" || (IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address))
-            ? $"{start} {PeerAddress}"
-            : $"{start} {(host.StartsWith('[') ? "[::]" : "0.0.0.0")}{PeerAddress[colon..]} --peer-advertise {PeerAddress} --insecure\n"
+            ? $"--peer-listen {peerAddress}"
+            : $"--peer-listen {(host.StartsWith('[') ? "[::]" : "0.0.0.0")}{peerAddress[colon..]} --peer-advertise {peerAddress} --insecure\n"
                 + "If the cluster uses certificates between its nodes, give the --peer-tls flags in place of --insecure.";
     }
 

@@ -2,6 +2,7 @@ using RaftStore.Client;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
+using RaftStore.Node.Recovery;
 
 namespace RaftStore.Kvctl.Admin;
 
@@ -173,8 +174,8 @@ internal static class MemberCommand
                 session.Parsed.GetValue(zone), cancellationToken);
             string zoneFlag = done.Members?.FirstOrDefault(one => one.Id == done.Id)?.Zone is { } given ? $"--zone {TerminalEscaper.Line(given)} " : "";
             PrintChange(session, done, $"{added} (id {done.Id}) will replace {old}. Start it with an empty data directory:\n"
-                + $"  raftstore --name {added} --data DIRECTORY --listen http://HOST:PORT --peer-listen {session.Parsed.GetValue(peer)} "
-                + $"{zoneFlag}--join {await FindJoinAddressAsync(session, old, added, cancellationToken)}"
+                + $"  raftstore --name {added} --data DIRECTORY --listen http://ADDRESS:PORT {zoneFlag}"
+                + $"--join {await FindJoinAddressAsync(session, old, added, cancellationToken)} {RestoredCluster.PeerFlags(session.Parsed.GetValue(peer)!)}"
                 + (added == old ? "\nIf it was started with --cluster or --discover, that command works too." : ""));
             return ExitCode.Ok;
         });

@@ -83,6 +83,6 @@ public sealed class MemberCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "member", "replace", "n1", "--peer", "h:4");
 
         Assert.Equal((0, ""), (ran.Code, ran.Error));
-        Assert.Contains("--peer-listen h:4 --join http://h:12\n", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("--join http://h:12 --peer-listen 0.0.0.0:4 --peer-advertise h:4 --insecure\n", ran.Text, StringComparison.Ordinal);
     }
 }
