@@ -131,6 +131,8 @@ internal static class CertificateChecks
         return bits < MinRsaBits ? $"has an RSA key of {bits} bits: use at least {MinRsaBits}"
             : bits is null && !TlsCurves.Contains(curveKey?.ExportParameters(includePrivateParameters: false).Curve.Oid?.Value)
                 ? "has a key that TLS 1.3 cannot use here: use RSA, or one of the curves P-256, P-384 and P-521"
+            : certificate.Extensions.OfType<X509KeyUsageExtension>().Any(usage => !usage.KeyUsages.HasFlag(X509KeyUsageFlags.DigitalSignature))
+                ? "lacks the key usage digitalSignature, which TLS 1.3 requires: ask for a certificate with it"
             : null;
     }
 }

@@ -83,11 +83,13 @@ public sealed class CertificateChecksTests : IDisposable
     [Theory]
     [InlineData("1.3.132.0.10", "P-256")]
     [InlineData("1.3.132.0.34", "self-signed")]
-    public void Renewal_WithAnOddCurveOrSelfSigned_IsRefused(string curve, string reason)
+    [InlineData("1.3.132.0.34", "digitalSignature", X509KeyUsageFlags.CrlSign)]
+    public void Renewal_WithAnOddKeyOrSelfSigned_IsRefused(string curve, string reason, X509KeyUsageFlags usage = X509KeyUsageFlags.DigitalSignature)
     {
         using TlsFiles files = Open(isForPeers: false);
         using var key = ECDsa.Create(ECCurve.CreateFromValue(curve));
-        using X509Certificate2 made = new CertificateRequest("CN=n1", key, HashAlgorithmName.SHA256).CreateSelfSigned(DateTime.Now, DateTime.Now.AddDays(1));
+        CertificateRequest request = new("CN=n1", key, HashAlgorithmName.SHA256) { CertificateExtensions = { new X509KeyUsageExtension(usage, true) } };
+        using X509Certificate2 made = request.CreateSelfSigned(DateTime.Now, DateTime.Now.AddDays(1));
 
         IEnumerable<string> faults = CertificateChecks.ForClients(
             TlsCredentials.Read(made.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem(), null), files.Current, Node);
