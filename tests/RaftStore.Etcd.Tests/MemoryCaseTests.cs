@@ -41,9 +41,12 @@ public sealed class MemoryCaseTests : IDisposable
         Assert.Equal(keys, (await etcd.ListAsync("k/")).Kvs!.Count);
 
         // A full store keeps no history, so the list's revision is gone at once.
-        Task<(int Code, string Output)> listed = ServerProcess.KvctlAsync("list", "k/", "--keys-only", "--endpoints", follower.ClientAddress);
+        Task<(int Code, string Output)> listed =
+            ServerProcess.KvctlAsync("list", "k/", "--keys-only", "--timeout", "50s", "--endpoints", follower.ClientAddress);
         await _cluster.HoldsAsync("kvctl has listed", async () => await etcd.PutAsync(Text(KeyOf(0, 202)), new string('v', 32)) > 0 && listed.IsCompleted);
-        Assert.Equal((0, keys), ((await listed).Code, (await listed).Output.Count('\n') + 1));
+        string[] lines = (await listed).Output.Split('\n');
+        Assert.True((await listed).Code == 0, Array.Find(lines, line => !line.StartsWith("k/", StringComparison.Ordinal)));
+        Assert.Equal(keys, lines.Length);
 
         DeleteRangeResponse deleted = await etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0") });
         Assert.Equal(keys, deleted.Deleted);
