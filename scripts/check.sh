@@ -18,5 +18,6 @@ check_format
 # The build also checks the code style, and unlike "dotnet format" it sees generated code. It is not incremental, because
 # that would skip files that an earlier build had compiled with warnings.
 echo "Building with warnings as errors …"
-dotnet_build RaftStore.sln -c Release --no-incremental -clp:NoSummary -p:Strict=true
+export Strict=true
+dotnet_build RaftStore.sln -c Release --no-incremental -clp:NoSummary
 scripts/test.sh --no-build

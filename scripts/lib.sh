@@ -63,7 +63,7 @@ host_arch() { if [[ $(uname -m) =~ ^(aarch64|arm64)$ ]]; then echo arm64; else e
 native_dir() { if [[ $1 == "$(host_arch)" ]]; then echo "$BUILD_DIR/native"; else echo "$BUILD_DIR/native-$1"; fi; }
 
 # Builds quietly. The compiler takes a third less time if the runtime does not profile it.
-dotnet_build() { DOTNET_TieredPGO=0 dotnet build -v quiet -nologo "$@"; }
+dotnet_build() { DOTNET_TieredPGO=0 DOTNET_EnableWriteXorExecute=0 dotnet build -v quiet -nologo "$@"; }
 
 # Prints the failed tests of a TRX file, each with the start of its message and its first source line. CI systems often show only the end of a log.
 print_failed_tests() {
@@ -78,28 +78,33 @@ print_failed_tests() {
   ' "$1" | sed 's/&lt;/</g; s/&gt;/>/g; s/&quot;/"/g; s/&amp;/\&/g'
 }
 
-# Runs a "dotnet test" command on the solution, and prints the total last. Fails if a test failed, a test process crashed, or no test
-# passed. Without a filter, it also fails if a project ran no test.
-with_test_total() {
-  local trx=$BUILD_DIR/test-results/all.trx code=0 project total=0 executed=0 passed=0
+# Runs "dotnet test" on the solution with these options, and then the extended tests, unless a filter chooses the tests. Prints the total last.
+# Fails if a test failed, a test process crashed, or no test passed. Without a filter, it also fails if a project ran no test.
+test_with_total() {
+  local results=$BUILD_DIR/test-results code=0 project trx total=0 executed=0 passed=0
   require_dotnet
-  rm -rf "${trx%/*}"
-  (cd "$REPO" && "$@" --logger "trx;LogFileName=${trx##*/}" --results-directory "${trx%/*}") || code=1
-  if [[ -r $trx && $(grep '<Counters ' "$trx") =~ total=\"([0-9]+)\"\ executed=\"([0-9]+)\"\ passed=\"([0-9]+)\" ]]; then
-    total=${BASH_REMATCH[1]} executed=${BASH_REMATCH[2]} passed=${BASH_REMATCH[3]}
-    sed -nE '/outcome="NotExecuted"/,/<\/UnitTestResult>/s/.*<Message>([^<]*).*/skipped: \1/p' "$trx" | sort | uniq -c
-    echo "Slowest tests:"
-    sed -nE 's/.*<UnitTestResult .* testName="([^"]*)".* duration="([0-9:]+)\.([0-9]).*/\2.\3  \1/p' "$trx" | sort -r | sed -n 1,10p
-    print_failed_tests "$trx"
+  rm -rf "$results"
+  mkdir -p "$results"
+  (cd "$REPO" && dotnet test "$@" --logger "trx;LogFileName=default.trx" --results-directory "$results") || code=1
+  if [[ $* != *--filter* && -r $results/default.trx ]]; then
+    echo "Running the extended tests …"
+    (cd "$REPO" && dotnet test "$@" --no-build --filter Category=Extended --logger "trx;LogFileName=extended.trx" --results-directory "$results") || code=1
     for project in "$REPO"/tests/*.Tests/*.csproj; do
       project=$(basename "$project" .csproj)
-      if [[ $* != *--filter* ]] && ! grep -qF "/$project.dll\"" "$trx"; then
+      if ! grep -qF "/$project.dll\"" "$results/default.trx"; then
         echo "$project ran no test."
         code=1
       fi
     done
   fi
 
+  trx=$results/all.txt
+  find "$results" -name '*.trx' -exec cat {} + >"$trx"
+  read -r total executed passed < <(awk -F '"' '/<Counters total=/ { t += $2; e += $4; p += $6 } END { print t + 0, e + 0, p + 0 }' "$trx")
+  sed -nE '/outcome="NotExecuted"/,/<\/UnitTestResult>/s/.*<Message>([^<]*).*/skipped: \1/p' "$trx" | sort | uniq -c
+  echo "Slowest tests:"
+  sed -nE 's/.*<UnitTestResult .* testName="([^"]*)".* duration="([0-9:]+)\.([0-9]).*/\2.\3  \1/p' "$trx" | sort -r | sed -n 1,10p
+  print_failed_tests "$trx"
   ((code == 0 || passed < executed)) || echo "The run failed, although no test did: see the output above."
   echo "$passed passed, $((executed - passed)) failed, $((total - executed)) skipped"
   ((code == 0 && passed > 0 && passed == executed))

@@ -34,14 +34,27 @@ check_arguments() {
   done
 }
 
+# Mutants change no signature. So the tests are not compiled again: a copy of their ordinary build gets the libraries with mutants.
+copy_with_mutants() {
+  local library
+  rm -rf "$1/Mutants"
+  cp -R "$1/Release" "$1/Mutants"
+  for library in "$REPO"/src/kvctl/bin/Mutants/net10.0/{kvctl,RaftStore.*}.dll; do
+    [[ ! -e $1/Mutants/net10.0/${library##*/} ]] || cp "$library" "$1/Mutants/net10.0/"
+  done
+}
+
 # The build with mutants goes to bin/Mutants and obj/Mutants of each project, next to the ordinary one.
 build_mutants() {
-  local options=(--no-restore -nodeReuse:false)
+  local options=(--no-restore -nodeReuse:false) tests project
   say "Building with the bugs in place …"
   quietly dotnet restore "$REPO/RaftStore.sln" -v quiet
   quietly dotnet_build "$tool" -c Release "${options[@]}"
-  MUTANTS_TESTS=$(dotnet "$tool/bin/Release/net10.0/RaftStore.Mutants.dll" projects) \
-    quietly dotnet_build "$tool/Woven.targets" -c Mutants "${options[@]}"
+  tests=$(dotnet "$tool/bin/Release/net10.0/RaftStore.Mutants.dll" projects)
+  MUTANTS_TESTS=$tests quietly dotnet_build "$tool/Woven.targets" -c Mutants "${options[@]}"
+  for project in ${tests//;/ }; do
+    copy_with_mutants "$REPO/tests/$project/bin"
+  done
 }
 
 check_arguments "$@"

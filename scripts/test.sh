@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# Runs "dotnet test", and ends with the total: N passed, N failed, N skipped.
+# Runs "dotnet test" and then the extended tests (see tests/README.md). Ends with
+# the total: N passed, N failed, N skipped.
 #
-#   scripts/test.sh [OPTION...]    the options are those of "dotnet test"
+#   scripts/test.sh [OPTION...]    the options are those of "dotnet test". With
+#                                  --filter, only the chosen tests run
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 case ${1:-} in
   -h | --help) usage ;;
-  "" | -*) with_test_total dotnet test "$@" ;;
+  "" | -*) test_with_total "$@" ;;
   *) die "$USAGE" "'$1' is not an option; use --filter to choose tests." ;;
 esac

@@ -8,5 +8,4 @@ using Xunit.v3;
 // These tests use the signals and tools of Linux.
 [assembly: SupportedOSPlatform("linux")]
 
-// Every test starts real processes.
-[assembly: Trait("Speed", "Slow")]
+[assembly: AssemblyFixture(typeof(SharedCluster))]

@@ -6,12 +6,12 @@ using System.Text;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Foreign nodes and oversize requests change nothing.</summary>
-public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture<BadInputTests.Fixture>
+public sealed class BadInputTests(SharedCluster shared)
 {
     [Fact]
     public async Task RandomBytes_OnBothPorts_ChangeNothing()
     {
-        TestCluster cluster = fixture.Cluster;
+        TestCluster cluster = shared.Cluster;
         TestNode leader = await cluster.LeaderAsync();
         long term = await cluster.TermAsync();
         var random = new Random(7);
@@ -33,7 +33,7 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
     [Fact]
     public async Task HugeLengths_OnThePeerPort_ChangeNothing()
     {
-        TestCluster cluster = fixture.Cluster;
+        TestCluster cluster = shared.Cluster;
         TestNode leader = await cluster.LeaderAsync();
         long term = await cluster.TermAsync();
 
@@ -51,13 +51,13 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
     [Fact]
     public async Task UnknownNode_OnThePeerPort_ChangesNothing()
     {
-        TestCluster cluster = fixture.Cluster;
+        TestCluster cluster = shared.Cluster;
         TestNode leader = await cluster.LeaderAsync();
         long term = await cluster.TermAsync();
         string peer = $"127.0.0.1:{Ports.Next()}";
 
         // It claims to be bootstrapping a cluster with two of the nodes, which belong to another one.
-        using var foreign = ServerProcess.Start(
+        using var foreign = Launchers.Any.Start(
         [
             "--name", "n9", "--data", Path.Combine(cluster.Directory, "n9"), "--listen", $"http://127.0.0.1:{Ports.Next()}", "--peer-listen", peer,
             "--cluster", $"n9={peer},{cluster.InitialMembers}",
@@ -73,7 +73,7 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
     [Fact]
     public async Task Body_Of100MB_IsRefusedByEveryNode()
     {
-        TestCluster cluster = fixture.Cluster;
+        TestCluster cluster = shared.Cluster;
         TestNode leader = await cluster.LeaderAsync();
         long term = await cluster.TermAsync();
         byte[] body = new byte[100_000_000];
@@ -97,7 +97,7 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
         {
             Assert.True(node.IsRunning, $"{node.Name} ended:\n{node.Output}");
             await cluster.PutAsync(node, "after", node.Name);
-            Assert.NotNull((await cluster.GetAsync(node, "k")).Value);
+            Assert.Equal(node.Name, (await cluster.GetAsync(node, "after")).Value);
         }
     }
 
@@ -140,26 +140,5 @@ public sealed class BadInputTests(BadInputTests.Fixture fixture) : IClassFixture
 
         string text = Encoding.ASCII.GetString(response, 0, await receiving);
         return (text.Split('\r')[0], sent);
-    }
-
-    /// <summary>One cluster for all these tests, because none of them changes it.</summary>
-    public sealed class Fixture : IAsyncLifetime
-    {
-        // Long elections, so that a slow machine does not depose the leader.
-        private static readonly string[] LongElections = ["--heartbeat-interval", "200ms", "--election-timeout-min", "4s", "--election-timeout-max", "5s"];
-
-        internal TestCluster Cluster { get; private set; } = null!;
-
-        public async ValueTask InitializeAsync()
-        {
-            Cluster = await TestCluster.StartAsync(3, LongElections);
-            await Cluster.PutAsync(Cluster.Nodes[0], "k", "v");
-        }
-
-        public ValueTask DisposeAsync()
-        {
-            Cluster.Dispose();
-            return ValueTask.CompletedTask;
-        }
     }
 }

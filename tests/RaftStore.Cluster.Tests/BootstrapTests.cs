@@ -3,7 +3,7 @@ using System.Text.Json;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Initial members with empty directories form one cluster, and what one node accepts, every node has.</summary>
-public sealed class BootstrapTests
+public sealed class BootstrapTests(SharedCluster shared)
 {
     [Theory]
     [InlineData(1)]
@@ -11,7 +11,7 @@ public sealed class BootstrapTests
     [InlineData(5)]
     public async Task InitialMembers_StartedTogether_AgreeOnALeader(int size)
     {
-        using TestCluster cluster = await TestCluster.StartAsync(size);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, size);
         var clusterIds = new HashSet<string?>();
 
         foreach (TestNode node in cluster.Nodes)
@@ -33,7 +33,7 @@ public sealed class BootstrapTests
     [Fact]
     public async Task InitialMember_BeforeTheOthersStart_IsAliveButNotReady()
     {
-        using var cluster = new TestCluster(3);
+        using var cluster = new TestCluster(Launchers.Any, 3);
         cluster.Nodes[0].Start();
         cluster.Nodes[1].Start();
 
@@ -50,7 +50,7 @@ public sealed class BootstrapTests
     [Fact]
     public async Task Write_ThroughEachNode_IsReadOnEveryOther()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        TestCluster cluster = shared.Cluster;
 
         foreach (TestNode writer in cluster.Nodes)
         {
@@ -65,7 +65,7 @@ public sealed class BootstrapTests
     [Fact]
     public async Task Cluster_StoppedAndStarted_KeepsItsData()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         for (int i = 0; i < 20; i++)
         {
             await cluster.PutAsync(cluster.Nodes[i % 3], $"k{i}", $"v{i}");

@@ -5,6 +5,7 @@ namespace RaftStore.Cluster.Tests;
 
 /// <summary>Uses strace to kill a process (SIGKILL) just before one of its disk calls, again and again on one directory, each time at another call.
 /// What the process has written stays in the page cache; the simulator tests power cuts.</summary>
+[Trait("Category", "Extended")]
 public sealed class CrashPointTests
 {
     private const int Keys = 4;

@@ -9,7 +9,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public async Task Follower_Wiped_IsRefused()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode wiped = (await cluster.FollowersAsync())[0];
         TestNode other = cluster.Nodes.First(node => node != wiped);
         await cluster.PutAsync(other, "k", "v");
@@ -18,8 +18,8 @@ public sealed class DataDirectoryTests
 
         wiped.Start();
 
-        Assert.Equal(3, await wiped.Process.ExitCodeAsync());
-        string lastLine = LastLine(wiped.Process.Output);
+        Assert.Equal(3, await wiped.Server.ExitCodeAsync());
+        string lastLine = LastLine(wiped.Server.Output);
         Assert.Contains(wiped.Name, lastLine, StringComparison.Ordinal);
         Assert.Contains("kvctl member replace", lastLine, StringComparison.Ordinal);
         Assert.Equal("v", (await cluster.GetAsync(other, "k")).Value);
@@ -31,7 +31,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public async Task Directory_RestoredFromAnOlderCopy_IsRefused()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode restored = (await cluster.FollowersAsync())[0];
         TestNode other = cluster.Nodes.First(node => node != restored);
         await cluster.HoldsAsync("an older copy is noticed", async () =>
@@ -41,8 +41,8 @@ public sealed class DataDirectoryTests
             return !restored.IsRunning;
         }, TimeSpan.FromMinutes(10));
 
-        Assert.Equal(3, await restored.Process.ExitCodeAsync());
-        string lastLine = LastLine(restored.Process.Output);
+        Assert.Equal(3, await restored.Server.ExitCodeAsync());
+        string lastLine = LastLine(restored.Server.Output);
         Assert.Contains(restored.DataPath, lastLine, StringComparison.Ordinal);
         Assert.Contains($"kvctl member replace {restored.Name}", lastLine, StringComparison.Ordinal);
         await cluster.PutAsync(other, "k", "v2");
@@ -51,11 +51,11 @@ public sealed class DataDirectoryTests
     [Fact]
     public async Task Directory_OfAnotherNode_IsRefused()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
         await node.StopAsync();
 
-        using var other = ServerProcess.Start(["--name", "other", "--data", node.DataPath, "--listen", node.ClientAddress, "--peer-listen", node.PeerAddress]);
+        using var other = Launchers.Any.Start(["--name", "other", "--data", node.DataPath, "--listen", node.ClientAddress, "--peer-listen", node.PeerAddress]);
 
         Assert.Equal(3, await other.ExitCodeAsync());
         Assert.Contains(node.DataPath, LastLine(other.Output), StringComparison.Ordinal);
@@ -64,10 +64,10 @@ public sealed class DataDirectoryTests
     [Fact]
     public async Task Directory_InUse_IsRefused()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
 
-        using var second = ServerProcess.Start(
+        using var second = Launchers.Any.Start(
             ["--name", node.Name, "--data", node.DataPath, "--listen", $"http://127.0.0.1:{Ports.Next()}", "--peer-listen", $"127.0.0.1:{Ports.Next()}"]);
 
         Assert.Equal(3, await second.ExitCodeAsync());
@@ -78,21 +78,21 @@ public sealed class DataDirectoryTests
     [Fact]
     public async Task Directory_WithForeignFiles_IsRefusedAndUntouched()
     {
-        using var cluster = new TestCluster(1);
+        using var cluster = new TestCluster(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
         Directory.CreateDirectory(node.DataPath);
         await File.WriteAllTextAsync(Path.Combine(node.DataPath, "thesis.txt"), "not ours");
 
         node.Start();
 
-        Assert.Equal(3, await node.Process.ExitCodeAsync());
+        Assert.Equal(3, await node.Server.ExitCodeAsync());
         Assert.Equal("not ours", await File.ReadAllTextAsync(Path.Combine(node.DataPath, "thesis.txt")));
     }
 
     [Fact]
     public async Task Log_FlippedBitInAcknowledgedData_IsRefusedWithItsOffset()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
         for (int i = 0; i < 20; i++)
         {
@@ -105,8 +105,8 @@ public sealed class DataDirectoryTests
 
         node.Start();
 
-        Assert.Equal(3, await node.Process.ExitCodeAsync());
-        string lastLine = LastLine(node.Process.Output);
+        Assert.Equal(3, await node.Server.ExitCodeAsync());
+        string lastLine = LastLine(node.Server.Output);
         Assert.Contains(file, lastLine, StringComparison.Ordinal);
         Assert.Matches(@"offset \d+", lastLine);
     }
@@ -114,7 +114,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public async Task Log_FlippedBitOnOneOfThree_StopsOnlyThatNode()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode damaged = (await cluster.FollowersAsync())[0];
         TestNode other = cluster.Nodes.First(node => node != damaged);
         for (int i = 0; i < 20; i++)
@@ -129,7 +129,7 @@ public sealed class DataDirectoryTests
 
         damaged.Start();
 
-        Assert.Equal(3, await damaged.Process.ExitCodeAsync());
+        Assert.Equal(3, await damaged.Server.ExitCodeAsync());
         Assert.Equal("needle number 3 in the log", (await cluster.GetAsync(other, "k3")).Value);
     }
 

@@ -12,7 +12,7 @@ public sealed class DiscoveryTests
     public async Task Nodes_FoundByDns_FormOneClusterAndLetAFourthJoin()
     {
         using DnsResponder dns = new();
-        using TestCluster cluster = new(size: 0);
+        using TestCluster cluster = new(Launchers.Any, size: 0);
         int port = Ports.Next();
         DiscoveringNode[] nodes = [.. Enumerable.Range(1, 4).Select(number => new DiscoveringNode(cluster, $"n{number}", host: number, port, dns, expect: 3))];
 
@@ -41,7 +41,7 @@ public sealed class DiscoveryTests
     [Fact]
     public async Task Node_BackAtNewAddresses_TellsTheMembers()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode moved = await cluster.LeaderAsync();
         TestNode other = cluster.Nodes.First(node => node != moved);
         await cluster.PutAsync(other, "k", "before");
@@ -61,7 +61,7 @@ public sealed class DiscoveryTests
     public async Task AllNodes_BackAtNewAddresses_FindEachOtherByDns()
     {
         using DnsResponder dns = new();
-        using TestCluster cluster = new(size: 0);
+        using TestCluster cluster = new(Launchers.Any, size: 0);
         DiscoveringNode[] before = Make(firstHost: 1);
         dns.Show(Name, [.. before.Select(node => node.Host)]);
         foreach (DiscoveringNode node in before)
@@ -103,7 +103,7 @@ public sealed class DiscoveryTests
     public async Task Nodes_WithTheSameNameInDns_FoundNothing()
     {
         using DnsResponder dns = new();
-        using TestCluster cluster = new(size: 0);
+        using TestCluster cluster = new(Launchers.Any, size: 0);
         int port = Ports.Next();
         DiscoveringNode[] nodes = [new(cluster, "n1", 1, port, dns, expect: 2), new(cluster, "n1", 2, port, dns, expect: 2, directory: "other")];
         dns.Show(Name, [.. nodes.Select(node => node.Host)]);
@@ -167,7 +167,7 @@ public sealed class DiscoveryTests
     private sealed class DiscoveringNode : IDisposable
     {
         private readonly string[] _arguments;
-        private ServerProcess? _process;
+        private IRunningServer? _server;
 
         public DiscoveringNode(TestCluster cluster, string name, int host, int peerPort, DnsResponder dns, int expect, string? directory = null)
         {
@@ -192,13 +192,13 @@ public sealed class DiscoveryTests
 
         public NodeClient Http { get; }
 
-        public string Output => _process?.Output ?? "";
+        public string Output => _server?.Output ?? "";
 
-        public void Start() => _process = ServerProcess.Start(_arguments);
+        public void Start() => _server = Launchers.Any.Start(_arguments);
 
         public void Dispose()
         {
-            _process?.Dispose();
+            _server?.Dispose();
             Http.Dispose();
         }
     }

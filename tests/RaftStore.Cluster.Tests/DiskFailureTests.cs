@@ -4,6 +4,7 @@ using System.Net.Sockets;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Disk errors, injected with strace. After one of them the node must stop for good (exit code 4).</summary>
+[Trait("Category", "Extended")]
 public sealed class DiskFailureTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(1);

@@ -17,7 +17,7 @@ public sealed class DoctorTests : IDisposable
     public async Task DoctorAndBundle_WithAndWithoutQuorum_DiagnoseAndLeakNothing()
     {
         await File.WriteAllTextAsync(_tokenFile, Planted + "-join-token");
-        using TestCluster cluster = await TestCluster.StartAsync(3, [.. TestCluster.LongTimeouts, "--join-token-file", _tokenFile]);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, [.. TestCluster.LongTimeouts, "--join-token-file", _tokenFile]);
         TestNode node = cluster.Nodes[0];
         string token = await PlantAsync(cluster, node);
         await File.WriteAllTextAsync(_tokenFile, token);

@@ -3,12 +3,12 @@ using System.Net;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Values read through another node have exactly the bytes that were stored.</summary>
-public sealed class ExactBytesTests
+public sealed class ExactBytesTests(SharedCluster shared)
 {
     [Fact]
     public async Task File_PutUnderAnEncodedKey_IsTheSameOnEveryNode()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, TestCluster.LongTimeouts);
+        TestCluster cluster = shared.Cluster;
         using var http = new HttpClient();
         var random = new Random(5);
         foreach (TestNode writer in cluster.Nodes)
@@ -32,7 +32,7 @@ public sealed class ExactBytesTests
     [Fact]
     public async Task DataDirectory_Created_IsPrivateToItsOwner()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestCluster cluster = shared.Cluster;
 
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute, File.GetUnixFileMode(cluster.Nodes[0].DataPath));
     }

@@ -1,9 +1,9 @@
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>A real kernel after a failed write: it marks the pages as clean, and returns them until it drops them.</summary>
+[Trait("Category", "Extended")]
 public sealed class FailedWritebackTests
 {
     [Fact]

@@ -55,7 +55,7 @@ public sealed class FailoverTests
     [InlineData(true)]
     public async Task Majority_Stopped_OnlyStaleReadsWork(bool hasUser)
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         await cluster.HoldsAsync("the user is saved",
             async () => !hasUser || (await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Put, "/v1/auth/users/ada", """{"roles":[]}""")).Status == 200);
         await cluster.PutAsync(cluster.Nodes[0], "k", "v");
@@ -98,7 +98,7 @@ public sealed class FailoverTests
     [Fact]
     public async Task Leader_WithoutFollowers_AcknowledgesNoWrite()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode leader = await cluster.LeaderAsync();
         foreach (TestNode follower in cluster.Nodes.Where(node => node != leader))
         {
@@ -140,7 +140,7 @@ public sealed class FailoverTests
     [Fact]
     public async Task Node_AskedToStop_ExitsWithZero()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode leader = await cluster.LeaderAsync();
         await cluster.PutAsync(leader, "k", "v");
 

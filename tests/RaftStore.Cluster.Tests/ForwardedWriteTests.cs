@@ -8,7 +8,7 @@ public sealed class ForwardedWriteTests
     {
         // With long elections and a long deadline, a write whose response is lost for good would take minutes and end in 504.
         using TestCluster cluster = await TestCluster.StartAsync(
-            3, "--enable-fault-injection", "--request-timeout", "5m", "--election-timeout-min", "5s", "--election-timeout-max", "6s");
+            Launchers.Any, 3, "--enable-fault-injection", "--request-timeout", "5m", "--election-timeout-min", "5s", "--election-timeout-max", "6s");
         TestNode leader = await cluster.LeaderAsync();
         TestNode follower = (await cluster.FollowersAsync())[0];
         await cluster.PutAsync(follower, "before", "v");

@@ -21,7 +21,7 @@ public sealed class GoldenDataTests : IDisposable
 {
     private static readonly string Folder = Path.Combine(ServerProgram.RepositoryRoot, "tests", "RaftStore.Cluster.Tests", "Golden");
 
-    private readonly TestCluster _cluster = new(1);
+    private readonly TestCluster _cluster = new(Launchers.Any, 1);
     private readonly HttpClient _root = new() { DefaultRequestHeaders = { Authorization = new AuthenticationHeaderValue("Basic", "cm9vdDpzZWNyZXQ=") } };
 
     public static TheoryData<string> Archives => [.. Names];
@@ -74,7 +74,7 @@ public sealed class GoldenDataTests : IDisposable
         string golden = Unpack(name);
         for (int start = 0; start < 2; start++)
         {
-            using ServerProcess process = Start(golden);
+            using IRunningServer process = Start(golden);
             await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
             using HttpResponseMessage response = await _root.PostAsJsonAsync(Node.ClientAddress + "/v1/cluster/finalize", new JsonObject());
             JsonNode finalized = JsonNode.Parse(await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync())!;
@@ -83,7 +83,7 @@ public sealed class GoldenDataTests : IDisposable
 
             JsonNode keys = await GetAsync("/v1/kv?prefix=");
             Assert.True(JsonNode.DeepEquals(Read(golden, "keys.json"), keys), keys.ToJsonString());
-            process.Signal(Signals.Terminate);
+            process.Terminate();
             Assert.Equal(0, await process.ExitCodeAsync());
         }
     }
@@ -99,9 +99,9 @@ public sealed class GoldenDataTests : IDisposable
 
         Node.Start();
 
-        Assert.Equal(3, await Node.Process.ExitCodeAsync());
-        Assert.Contains($"replaying the log up to entry {index} gives the state hash", Node.Process.Output, StringComparison.Ordinal);
-        using ServerProcess recover = ServerProcess.Start(["recover", "--data", Node.DataPath, "--dry-run"]);
+        Assert.Equal(3, await Node.Server.ExitCodeAsync());
+        Assert.Contains($"replaying the log up to entry {index} gives the state hash", Node.Server.Output, StringComparison.Ordinal);
+        using IRunningServer recover = Launchers.Any.Start(["recover", "--data", Node.DataPath, "--dry-run"]);
         Assert.Equal(0, await recover.ExitCodeAsync());
         Assert.Contains("This state is not the one that the node had", recover.Output, StringComparison.Ordinal);
     }
@@ -137,8 +137,8 @@ public sealed class GoldenDataTests : IDisposable
         return target;
     }
 
-    private ServerProcess Start(string golden)
-        => ServerProcess.Start(["--data", Path.Combine(golden, "data"), "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress]);
+    private IRunningServer Start(string golden)
+        => Launchers.Any.Start(["--data", Path.Combine(golden, "data"), "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress]);
 
     private async Task<JsonNode> GetAsync(string target) => JsonNode.Parse(await _root.GetStringAsync(Node.ClientAddress + target))!;
 }

@@ -10,7 +10,7 @@ public sealed partial class GuideTests
     public async Task Guide_EveryExample_PrintsWhatIsShown()
     {
         string guide = await File.ReadAllTextAsync(Path.Combine(ServerProgram.RepositoryRoot, "docs", "guide.md"));
-        using TestCluster cluster = new(1);
+        using TestCluster cluster = new(Launchers.Any, 1);
         cluster.Nodes[0].Start();
         await cluster.AllReadyAsync();
         MatchCollection examples = Example().Matches(guide);

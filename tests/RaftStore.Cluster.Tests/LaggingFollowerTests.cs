@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -9,7 +8,7 @@ public sealed class LaggingFollowerTests
     [Fact]
     public async Task Follower_DownForAWhile_CatchesUpFromTheLog()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode follower = (await cluster.FollowersAsync())[0];
         follower.Kill();
         TestNode other = cluster.Nodes.First(node => node != follower);
@@ -53,7 +52,7 @@ public sealed class LaggingFollowerTests
     [Fact]
     public async Task Follower_BehindASlowLink_GetsEverythingOnce()
     {
-        using var cluster = new TestCluster(3);
+        using var cluster = new TestCluster(Launchers.Any, 3);
         TestNode follower = cluster.Nodes[2];
         using SlowLink link = new(follower.PeerPort, bytesPerSecond: 1_250_000);
         follower.PeerAdvertise = link.Address;
@@ -89,7 +88,7 @@ public sealed class LaggingFollowerTests
     [Fact]
     public async Task Follower_BehindTheOldestEntry_CatchesUpBySnapshot()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, "--snapshot-log-size", "1048576");
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, "--snapshot-log-size", "1048576");
         TestNode follower = (await cluster.FollowersAsync())[0];
         TestNode[] others = [.. cluster.Nodes.Where(node => node != follower)];
         await cluster.PutAsync(others[0], "first", "before");

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using RaftStore.Cluster.Tests.Harness;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
@@ -16,6 +15,7 @@ namespace RaftStore.Cluster.Tests;
 /// <remarks><c>MANY_KEYS</c> (100,000) is their number. A million keep a leader busy for seconds; without the time limit on applying, another node would be
 /// elected. They are written to the disks before the nodes start, because a million puts would take minutes.</remarks>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Category", "Extended")]
 public sealed class ManyKeysTests
 {
     private const int KeysOfGroup = 10_000;

@@ -9,7 +9,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Cluster_GrownReplacedAndShrunkUnderLoad_LosesNothing()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         var history = new AcknowledgedHistory();
         using var load = new ClientLoad(cluster, history, seed: 31, clients: 4, keys: 10);
         load.Start();
@@ -55,7 +55,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Cluster_AllNodesReplacedUnderLoad_LosesNothing()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         var history = new AcknowledgedHistory();
         using var load = new ClientLoad(cluster, history, seed: 37, clients: 4, keys: 10);
         load.Start();
@@ -82,7 +82,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Member_NeverStarted_CannotBePromoted()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode asked = cluster.Nodes[0];
 
         Assert.Equal(200, (await asked.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members?force=true", """{"name":"n9","peer":"127.0.0.1:9"}""")).Status);
@@ -98,8 +98,8 @@ public sealed class MembershipTests
     [Fact]
     public async Task Member_AtAWrongAddress_IsNotAdded()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, TestCluster.LongTimeouts);
-        using TestCluster foreign = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, TestCluster.LongTimeouts);
+        using TestCluster foreign = await TestCluster.StartAsync(Launchers.Any, 1);
         NodeClient asked = cluster.Nodes[0].Http;
         int silent = Ports.Next();
 
@@ -128,7 +128,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Replacement_RequestedTwice_HappensOnce()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, TestCluster.LongTimeouts);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, TestCluster.LongTimeouts);
         TestNode asked = cluster.Nodes[0];
         const string Body = """{"name":"n3","peer":"127.0.0.1:9"}""";
 
@@ -140,7 +140,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Member_OneOfTwo_IsNotRemovedWithoutForce()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, TestCluster.LongTimeouts);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, TestCluster.LongTimeouts);
         Assert.Equal(0, await cluster.RemoveAsync(cluster.Nodes[2]));
 
         (int status, string body) = await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Delete, $"/v1/cluster/members/{cluster.Nodes[1].Name}", null);
@@ -153,7 +153,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Member_RemovedWhileDown_ExitsWithZeroOnReturn()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode away = (await cluster.FollowersAsync())[0];
         away.Kill();
         TestNode asked = cluster.Nodes.First(node => node != away);
@@ -162,14 +162,14 @@ public sealed class MembershipTests
 
         away.Start();
 
-        Assert.Equal(0, await away.Process.ExitCodeAsync());
+        Assert.Equal(0, await away.Server.ExitCodeAsync());
         Assert.Contains("removed from its cluster", away.Output, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task Leader_AskedToStop_TransfersLeadershipFirst()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, TestCluster.LongTimeouts);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, TestCluster.LongTimeouts);
         TestNode leader = await cluster.LeaderAsync();
 
         Assert.Equal(0, await leader.StopAsync());
@@ -181,13 +181,13 @@ public sealed class MembershipTests
     [Fact]
     public async Task Joining_NotReachableByTheCluster_WaitsAndSaysSo()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode member = cluster.Nodes[0];
         string[] arguments = ["--name", "n2", "--data", Path.Combine(cluster.Directory, "n2"), "--listen", $"http://127.0.0.1:{Ports.Next()}",
             "--peer-listen", $"127.0.0.1:{Ports.Next()}", "--join", member.ClientAddress];
         string unreachable = $"127.0.0.1:{Ports.Next()}";
 
-        using (ServerProcess joining = ServerProcess.Start([.. arguments, "--peer-advertise", unreachable]))
+        using (IRunningServer joining = Launchers.Any.Start([.. arguments, "--peer-advertise", unreachable]))
         {
             await cluster.HoldsAsync("it says why it waits",
                 () => Task.FromResult(joining.Output.Contains($"No node responds at {unreachable}", StringComparison.Ordinal)));
@@ -195,14 +195,14 @@ public sealed class MembershipTests
             Assert.False(joining.HasExited);
         }
 
-        using ServerProcess corrected = ServerProcess.Start(arguments);
+        using IRunningServer corrected = Launchers.Any.Start(arguments);
         await cluster.HoldsAsync("it is taken in", async () => await cluster.RoleOfAsync("n2") is not null);
     }
 
     [Fact]
     public async Task Rejoin_AfterLosingTheDirectoryAsVoterAndAsLearner_GetsANewId()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         (TestNode member, TestNode lost) = (cluster.Nodes[0], cluster.Nodes[2]);
         await cluster.PutAsync(member, "k", "kept");
         lost.Kill();
@@ -211,7 +211,7 @@ public sealed class MembershipTests
         string learner = $$"""{"name":"n3","peer":"{{lost.PeerAddress}}","instance":"0000000000000007"}""";
         await cluster.HoldsAsync("n3 has a replacement",
             async () => (await member.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members/n3/replace", learner)).Status == 200);
-        using ServerProcess empty = ServerProcess.Start(["--name", "n3", "--data", lost.DataPath + "-empty", "--listen", lost.ClientAddress,
+        using IRunningServer empty = Launchers.Any.Start(["--name", "n3", "--data", lost.DataPath + "-empty", "--listen", lost.ClientAddress,
             "--peer-listen", lost.PeerAddress, "--join", member.ClientAddress, "--rejoin"]);
 
         await Eventually.HoldsAsync("the third n3 has replaced both", async () => await member.Http.JsonAsync("/v1/cluster") is { } status
@@ -223,14 +223,14 @@ public sealed class MembershipTests
     [Fact]
     public async Task Rejoin_PermanentLearner_IsNotPromoted()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode member = cluster.Nodes[0];
         using TestNode lost = new(cluster, "n2") { Joins = member.ClientAddress };
         string learner = $$"""{"name":"n2","peer":"{{lost.PeerAddress}}","instance":"0000000000000007","promote":false}""";
         await cluster.HoldsAsync("n2 is a learner",
             async () => (await member.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members?force=true", learner)).Status is 200 or 201);
 
-        using ServerProcess empty = ServerProcess.Start([.. lost.Arguments, "--rejoin"]);
+        using IRunningServer empty = Launchers.Any.Start([.. lost.Arguments, "--rejoin"]);
 
         await Eventually.HoldsAsync("n2 is a permanent learner with a new id", async () => await member.Http.JsonAsync("/v1/cluster") is { } status
             && status.GetProperty("members").EnumerateArray().Last() is var last && last.GetProperty("id").GetString() == "3"
@@ -243,11 +243,11 @@ public sealed class MembershipTests
     [InlineData("--rejoin")]
     public async Task Joining_WithATakenName_Exits3(params string[] flags)
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         using var wiped = new TestNode(cluster, "n1") { Joins = cluster.Nodes[0].ClientAddress };
         wiped.DataPath += "-empty";
 
-        using ServerProcess process = ServerProcess.Start([.. wiped.Arguments, .. flags]);
+        using IRunningServer process = Launchers.Any.Start([.. wiped.Arguments, .. flags]);
 
         Assert.Equal(3, await process.ExitCodeAsync());
         Assert.Contains("already has that name", process.Output, StringComparison.Ordinal);

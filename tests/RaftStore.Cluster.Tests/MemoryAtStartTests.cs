@@ -1,12 +1,12 @@
 using System.Diagnostics;
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Restarts a node whose state fills its quota, so that a second copy would not fit. <c>MEMORY_FULL=1</c> tries it with a
 /// gibibyte.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Category", "Extended")]
 public sealed class MemoryAtStartTests(ITestOutputHelper output)
 {
     private const int ValueBytes = 1_000_000;

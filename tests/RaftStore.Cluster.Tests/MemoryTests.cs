@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -44,6 +43,7 @@ public sealed class MemoryTests
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Node_RestartedWithTooLittleMemory_RefusesPutsUntilKeysAreDeleted()
     {
         using var cluster = new TestCluster(1, LongElections);

@@ -4,6 +4,7 @@ using System.Globalization;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>The cluster in network namespaces, cut by the kernel's packet filter; needs root, ip and nft.</summary>
+[Trait("Category", "Extended")]
 public sealed class NetnsScriptTests : IAsyncLifetime
 {
     private static int _clusters;

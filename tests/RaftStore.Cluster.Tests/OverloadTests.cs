@@ -1,10 +1,10 @@
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Far more writes than the nodes can hold: the rest is refused, the leader stays, and everything recovers.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Category", "Extended")]
 public sealed class OverloadTests
 {
     private const int ValueBytes = 1_000_000;

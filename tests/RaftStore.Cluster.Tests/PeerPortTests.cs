@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -12,7 +11,7 @@ public sealed class PeerPortTests
     [Fact]
     public async Task HighestTerm_FromANonMember_IsIgnored()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, TestCluster.LongTimeouts);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, TestCluster.LongTimeouts);
         await cluster.PutAsync(cluster.Nodes[0], "k", "v");
         TestNode leader = await cluster.LeaderAsync();
         long term = await cluster.TermAsync();

@@ -17,7 +17,9 @@ public sealed class ReadsInFlightTests
         using TestCluster cluster = await TestCluster.StartAsync(3);
         var history = new AcknowledgedHistory();
         int underWay = 0;
-        for (int round = 0; round < 3; round++)
+
+        // On a busy machine, a pause may come while all readers are between two reads. Then more rounds follow.
+        for (int round = 0; round < (underWay > 0 ? 3 : 20); round++)
         {
             await cluster.AllReadyAsync();
             TestNode stopped = await cluster.LeaderAsync();
@@ -61,7 +63,7 @@ public sealed class ReadsInFlightTests
     [Fact]
     public async Task ReadsAndWrites_DuringTransfers_AreNeverStale()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         var history = new AcknowledgedHistory();
         using var load = new ClientLoad(cluster, history, seed: 13, clients: 8, keys: 4);
         load.Start();

@@ -8,7 +8,7 @@ public sealed class RecoverTests
     [Fact]
     public async Task LastMember_Recovered_IsAClusterWithAllItsData()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode left = (await cluster.FollowersAsync())[0];
         string oldCluster = await ClusterIdAsync(left.Http);
         long revision = 0;
@@ -33,7 +33,7 @@ public sealed class RecoverTests
         Assert.Equal(before, Describe(left.DataPath));
 
         Assert.Equal((0, true), await RunAsync("Done. Cluster ", "--data", left.DataPath, "--bump-revision", "5000"));
-        using ServerProcess process = ServerProcess.Start(
+        using IRunningServer process = Launchers.Any.Start(
             ["--name", left.Name, "--data", left.DataPath, "--listen", left.ClientAddress, "--peer-listen", left.PeerAddress]);
         await cluster.HoldsAsync("the recovered node is ready", left.Http.IsReadyAsync);
 
@@ -64,7 +64,7 @@ public sealed class RecoverTests
 
     private static async Task<(int Code, bool Says)> RunAsync(string says, params string[] arguments)
     {
-        using ServerProcess process = ServerProcess.Start(["recover", .. arguments]);
+        using IRunningServer process = Launchers.Any.Start(["recover", .. arguments]);
         int code = await process.ExitCodeAsync();
         return (code, process.Output.Contains(says, StringComparison.Ordinal)
             ? true : throw new InvalidOperationException($"Not '{says}', but:\n{process.Output}"));

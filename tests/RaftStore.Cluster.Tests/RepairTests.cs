@@ -17,7 +17,7 @@ public sealed class RepairTests
     public async Task Node_StateCorrupt_IsQuarantinedUntilRepaired()
     {
         // A repair is one request, and on a busy machine it takes long.
-        using TestCluster cluster = await TestCluster.StartAsync(3, "--request-timeout", "2m");
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, "--request-timeout", "2m");
         IReadOnlyList<TestNode> followers = await cluster.FollowersAsync();
         (TestNode wrong, TestNode right) = (followers[0], followers[1]);
         for (int i = 0; i < 20; i++)
@@ -33,7 +33,7 @@ public sealed class RepairTests
 
         // A restart does not help, with or without kill -9.
         wrong.Kill();
-        using (ServerProcess recovery = ServerProcess.Start(["recover", "--data", wrong.DataPath, "--dry-run"]))
+        using (IRunningServer recovery = Launchers.Any.Start(["recover", "--data", wrong.DataPath, "--dry-run"]))
         {
             Assert.Equal(0, await recovery.ExitCodeAsync());
             Assert.Contains("This node's state was wrong", recovery.Output, StringComparison.Ordinal);
@@ -44,7 +44,7 @@ public sealed class RepairTests
         Assert.Equal("quarantined", await PhaseAsync(wrong));
         Assert.False(await wrong.Http.IsReadyAsync());
         Assert.Equal(503, (await wrong.Http.GetAsync("k7", "stale")).Status);
-        Assert.Contains("still quarantined", wrong.Process.Output, StringComparison.Ordinal);
+        Assert.Contains("still quarantined", wrong.Server.Output, StringComparison.Ordinal);
         Assert.Equal(0, await wrong.StopAsync());
         wrong.Start();
         await cluster.HoldsAsync("the wrong node has started", async () => await PhaseAsync(wrong) is not (null or "starting"));

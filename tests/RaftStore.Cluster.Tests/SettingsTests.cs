@@ -19,7 +19,7 @@ public sealed class SettingsTests
     {
         string data = Path.Combine(Path.GetTempPath(), $"raftstore-settings-{Guid.NewGuid():n}");
 
-        using var server = ServerProcess.Start(["--data", data, .. flag == "--name" ? Array.Empty<string>() : ["--name", "n1"], flag, value]);
+        using var server = Launchers.Any.Start(["--data", data, .. flag == "--name" ? Array.Empty<string>() : ["--name", "n1"], flag, value]);
 
         Assert.Equal(2, await server.ExitCodeAsync());
         Assert.Contains(named, server.Output, StringComparison.Ordinal);
@@ -29,7 +29,7 @@ public sealed class SettingsTests
     [Fact]
     public async Task Help_Asked_ListsEveryFlag()
     {
-        using var server = ServerProcess.Start(["--help"]);
+        using var server = Launchers.Any.Start(["--help"]);
 
         Assert.Equal(0, await server.ExitCodeAsync());
         Assert.All(

@@ -1,12 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Clients that send requests but do not read the responses.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Category", "Extended")]
 public sealed class SlowClientLimiterTests
 {
     private const int ValueBytes = 100_000;

@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -17,7 +16,7 @@ public sealed class SlowDiskTests
     [Fact]
     public async Task FollowersDisk_Hangs_ItStillServesReadsAndWrites()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, "--enable-fault-injection");
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, "--enable-fault-injection");
         TestNode follower = (await cluster.FollowersAsync())[0];
         await cluster.PutAsync(follower, "k", "before");
         Assert.Equal(200, (await follower.Http.SendJsonAsync(HttpMethod.Post, "/v1/faults", $$"""{"stallLogMs":{{HangMs}}}""")).Status);
@@ -43,6 +42,7 @@ public sealed class SlowDiskTests
 
     // Defect: the whole snapshot was synced at once. The log's syncs waited behind it, writes failed, and the leader considered its disk dead.
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task LargeSnapshot_OnASlowDisk_DisturbsNeitherWritesNorLeader()
     {
         ThinDisk.RequireThrottling();

@@ -9,7 +9,7 @@ public sealed class SnapshotTests
     [Fact]
     public async Task Backup_SavedUnderLoad_RestoresItsExactRevision()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         string file = Path.Combine(cluster.Directory, "backup.snap");
         string data = Path.Combine(cluster.Directory, "restored");
         TestNode leader = await cluster.LeaderAsync();
@@ -35,7 +35,7 @@ public sealed class SnapshotTests
         (code, output) = await ServerProcess.KvctlAsync("snapshot", "restore", file, "--data", data, "--name", "r1");
         Assert.True(code == 0, output);
         using var node = new NodeClient($"http://127.0.0.1:{Ports.Next()}");
-        using ServerProcess process = ServerProcess.Start(
+        using IRunningServer process = Launchers.Any.Start(
             ["--name", "r1", "--data", data, "--listen", node.Address, "--peer-listen", $"127.0.0.1:{Ports.Next()}"]);
         await cluster.HoldsAsync("the restored node is ready", node.IsReadyAsync);
 

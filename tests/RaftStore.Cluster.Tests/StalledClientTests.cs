@@ -13,14 +13,14 @@ public sealed class StalledClientTests
     [InlineData("PR")]
     public async Task Shutdown_ConnectionWithoutARequest_DoesNotWaitForIt(string sent)
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1, "--request-timeout", "10m");
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1, "--request-timeout", "10m");
         TestNode node = cluster.Nodes[0];
         using Socket silent = await ConnectAsync(node.ClientPort, sent);
         await cluster.PutAsync(node, "k", "v");
 
-        node.Process.Signal(Signals.Terminate);
+        node.Server.Terminate();
 
-        Assert.Equal(0, await node.Process.ExitCodeAsync(TimeSpan.FromMinutes(1)));
+        Assert.Equal(0, await node.Server.ExitCodeAsync(TimeSpan.FromMinutes(1)));
     }
 
     [Theory]
@@ -29,7 +29,7 @@ public sealed class StalledClientTests
     [InlineData("GET / HTTP/1.1\r\nHost: x\r\n\r\n")]
     public async Task PeerPort_OtherProtocol_IsClosed(string sent)
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         using Socket socket = await ConnectAsync(cluster.Nodes[0].PeerPort, sent);
 
         using CancellationTokenSource deadline = new(Eventually.Deadline);

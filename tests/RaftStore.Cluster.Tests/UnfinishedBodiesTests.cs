@@ -2,12 +2,12 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using RaftStore.Cluster.Tests.Harness;
 
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Clients that start requests and never finish them.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Category", "Extended")]
 public sealed class UnfinishedBodiesTests
 {
     [Theory]

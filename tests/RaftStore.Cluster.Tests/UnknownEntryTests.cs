@@ -15,7 +15,7 @@ public sealed class UnknownEntryTests
     [Fact]
     public async Task CommandOfANewerVersion_InTheLog_StopsEveryStart()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
         await cluster.PutAsync(node, "before", "v");
         Assert.Equal(0, await node.StopAsync());
@@ -24,7 +24,7 @@ public sealed class UnknownEntryTests
         for (int start = 0; start < 2; start++)
         {
             node.Start();
-            Assert.Equal(5, await node.Process.ExitCodeAsync(TimeSpan.FromMinutes(2)));
+            Assert.Equal(5, await node.Server.ExitCodeAsync(TimeSpan.FromMinutes(2)));
             string lastLine = LastLine(node);
             Assert.Contains($"Entry {index} of term 1 cannot be applied", lastLine, StringComparison.Ordinal);
             Assert.Contains("newer version", lastLine, StringComparison.Ordinal);
@@ -36,21 +36,21 @@ public sealed class UnknownEntryTests
     [Fact]
     public async Task FinalizedUpgrade_BeyondThisBuild_SaysThatTheBuildIsTooOld()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
         Assert.Equal(0, await node.StopAsync());
         AppendTo(node.DataPath, new UpgradeRulesCommand(RulesVersion.Latest + 1).Encode().ToArray(), clusterTimeMs: null);
 
         node.Start();
 
-        Assert.Equal(3, await node.Process.ExitCodeAsync());
+        Assert.Equal(3, await node.Server.ExitCodeAsync());
         Assert.Contains($"This build is too old: the cluster uses rules version {RulesVersion.Latest + 1:D}", LastLine(node), StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task Exception_WhileApplying_StopsEveryStart()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
         await cluster.PutAsync(node, "before", "v");
         Assert.Equal(0, await node.StopAsync());
@@ -61,7 +61,7 @@ public sealed class UnknownEntryTests
         for (int start = 0; start < 2; start++)
         {
             node.Start();
-            Assert.Equal(5, await node.Process.ExitCodeAsync(TimeSpan.FromMinutes(2)));
+            Assert.Equal(5, await node.Server.ExitCodeAsync(TimeSpan.FromMinutes(2)));
             Assert.Contains("time", LastLine(node), StringComparison.Ordinal);
         }
     }
@@ -69,7 +69,7 @@ public sealed class UnknownEntryTests
     [Fact]
     public async Task Recover_BeforeTheEntry_StartsAgainAndKeepsTheOriginal()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
         await cluster.PutAsync(node, "before", "v");
         Assert.Equal(0, await node.StopAsync());
@@ -89,13 +89,13 @@ public sealed class UnknownEntryTests
 
         async Task<string> RecoverAsync(int exitCode, params string[] arguments)
         {
-            using ServerProcess process = ServerProcess.Start(["recover", "--data", node.DataPath, .. arguments]);
+            using IRunningServer process = Launchers.Any.Start(["recover", "--data", node.DataPath, .. arguments]);
             Assert.True(await process.ExitCodeAsync() == exitCode, process.Output);
             return process.Output;
         }
     }
 
-    private static string LastLine(TestNode node) => node.Process.Output.TrimEnd().Split('\n')[^1];
+    private static string LastLine(TestNode node) => node.Server.Output.TrimEnd().Split('\n')[^1];
 
     /// <summary>Appends an entry to the log, as the node itself would have written it.</summary>
     /// <param name="clusterTimeMs">The cluster time of its batch; null for the same as before.</param>

@@ -8,8 +8,8 @@ public sealed class WrongClusterTests
     [Fact]
     public async Task Put_EndpointsOfTwoClusters_IsRefused()
     {
-        using TestCluster meant = await TestCluster.StartAsync(1);
-        using TestCluster other = await TestCluster.StartAsync(1);
+        using TestCluster meant = await TestCluster.StartAsync(Launchers.Any, 1);
+        using TestCluster other = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode first = meant.Nodes[0];
         TestNode second = other.Nodes[0];
         string otherId = (await second.Http.JsonAsync("/v1/cluster"))!.Value.GetProperty("clusterId").GetString()!;

@@ -7,7 +7,6 @@ using RaftStore.Kv.Tests.Support;
 namespace RaftStore.Kv.Tests;
 
 /// <summary>Compares the store with the simplest possible one, over random commands with constant trimming of history.</summary>
-[Trait("Speed", "Slow")]
 public sealed class KvStoreModelTests
 {
     public static TheoryData<int, long, int, long, long, KvStatus[]> Runs => new()

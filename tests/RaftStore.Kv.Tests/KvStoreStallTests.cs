@@ -9,7 +9,6 @@ namespace RaftStore.Kv.Tests;
 
 /// <summary>No entry may hold up the entries after it. The limits are on events and allocated bytes, which do not depend on how busy the machine is; the
 /// longest calls are printed.</summary>
-[Trait("Speed", "Slow")]
 public sealed class KvStoreStallTests(ITestOutputHelper output)
 {
     /// <summary>Maximum allocation of a call: the largest growth step of any array, and a thousand new headers.</summary>

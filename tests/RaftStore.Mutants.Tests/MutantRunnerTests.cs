@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace RaftStore.Mutants.Tests;
 
 /// <summary>The suite notices every mutant.</summary>
-[Trait("Speed", "Slow")]
+[Trait("Category", "Extended")]
 public sealed class MutantRunnerTests
 {
     /// <summary>More than the 200 seeds that are allowed when a seed is recorded, because every change to the simulator changes what the seeds

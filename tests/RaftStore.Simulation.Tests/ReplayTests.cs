@@ -5,7 +5,6 @@ namespace RaftStore.Simulation.Tests;
 
 /// <summary>A run depends only on its seed. Every process has its own string hash seed, addresses and garbage collections; the test varies everything else
 /// that could matter.</summary>
-[Trait("Speed", "Slow")]
 public sealed class ReplayTests
 {
     [Theory]

@@ -3,7 +3,6 @@ using System.Globalization;
 
 namespace RaftStore.Simulation.Tests;
 
-[Trait("Speed", "Slow")]
 public sealed class SeedsTests
 {
     private const ulong Seeds = 200;
@@ -12,6 +11,7 @@ public sealed class SeedsTests
     private const ulong SeedWithARareCoveragePoint = 490;
 
     [Fact]
+    [Trait("Category", "Extended")]
     public void Rules_AnyFaults_Hold()
     {
         ConcurrentBag<SimulationResult> results = [];

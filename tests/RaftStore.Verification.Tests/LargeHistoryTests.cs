@@ -5,7 +5,6 @@ using static RaftStore.Verification.Tests.Support.Histories;
 
 namespace RaftStore.Verification.Tests;
 
-[Trait("Speed", "Slow")]
 public sealed class LargeHistoryTests(ITestOutputHelper output)
 {
     [Fact]

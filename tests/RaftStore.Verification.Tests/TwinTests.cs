@@ -4,7 +4,6 @@ using RaftStore.Verification.Tests.Support;
 namespace RaftStore.Verification.Tests;
 
 /// <summary>Compares the checker with the definition, on thousands of tiny histories; about half of them contain a false response.</summary>
-[Trait("Speed", "Slow")]
 public sealed class TwinTests
 {
     private const int Histories = 5_000;

@@ -7,6 +7,7 @@ namespace RaftStore.Cluster.Tests.Chaos;
 /// <summary>Concurrent clients on all nodes, while random nodes are killed, frozen and restarted.</summary>
 /// <remarks><c>CHAOS_SECONDS</c> (20) and <c>CHAOS_SEED</c> change the run. The seed decides what happens to which node in which order, but not the
 /// exact times, so it narrows a failure down without replaying it.</remarks>
+[Trait("Category", "Extended")]
 public sealed class ChaosTests(ITestOutputHelper output)
 {
     [Fact]

@@ -6,7 +6,6 @@ using RaftStore.Kv.Tests.Support;
 namespace RaftStore.Kv.Tests.Fuzzing;
 
 [Trait("Category", "Fuzz")]
-[Trait("Speed", "Slow")]
 public sealed class KvFuzzTests
 {
     [Fact]

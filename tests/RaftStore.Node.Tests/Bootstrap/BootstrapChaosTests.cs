@@ -2,7 +2,6 @@ using RaftStore.Storage;
 
 namespace RaftStore.Node.Tests.Bootstrap;
 
-[Trait("Speed", "Slow")]
 public sealed class BootstrapChaosTests
 {
     [Theory]

@@ -5,7 +5,6 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Node.Tests.Bootstrap;
 
-[Trait("Speed", "Slow")]
 public sealed class PeerDiscoveryTests
 {
     [Fact]

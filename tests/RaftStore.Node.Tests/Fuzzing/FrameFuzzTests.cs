@@ -6,7 +6,6 @@ using RaftStore.Raft.Protocol;
 namespace RaftStore.Node.Tests.Fuzzing;
 
 [Trait("Category", "Fuzz")]
-[Trait("Speed", "Slow")]
 public sealed class FrameFuzzTests
 {
     [Fact]

@@ -13,7 +13,6 @@ namespace RaftStore.Node.Tests.Fuzzing;
 /// <summary>Well-formed messages that make no sense, with any term and index, from any member, at any time. A node may ignore them, follow them, or
 /// stop with the error that names the broken invariant; nothing else.</summary>
 [Trait("Category", "Fuzz")]
-[Trait("Speed", "Slow")]
 public sealed class StepFuzzTests
 {
     private const int MessagesEach = 200;

@@ -5,7 +5,6 @@ namespace RaftStore.Raft.Tests.Cluster;
 
 /// <summary>Seeded runs in which members are added, promoted, replaced and removed, and leadership is transferred, while messages are lost, cut off and
 /// reordered and processes crash. <see cref="SafetyChecker"/> runs after every event.</summary>
-[Trait("Speed", "Slow")]
 public sealed class RandomMembershipTests
 {
     private const int MaxMembers = 7;

@@ -4,7 +4,6 @@ using RaftStore.Raft.Membership;
 namespace RaftStore.Raft.Tests.Fuzzing;
 
 [Trait("Category", "Fuzz")]
-[Trait("Speed", "Slow")]
 public sealed class CodecFuzzTests
 {
     [Fact]

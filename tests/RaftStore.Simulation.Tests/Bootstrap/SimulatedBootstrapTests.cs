@@ -6,7 +6,6 @@ using RaftStore.Simulation.Network;
 namespace RaftStore.Simulation.Tests.Bootstrap;
 
 /// <summary>Clusters bootstrapped by discovery, each with a very short run afterwards.</summary>
-[Trait("Speed", "Slow")]
 public sealed class SimulatedBootstrapTests
 {
     private const ulong Seeds = 100;

@@ -6,7 +6,7 @@ using RaftStore.Storage.Wal;
 namespace RaftStore.Storage.Tests;
 
 /// <summary>Real failures of real system calls: we must see the errors that the base class library hides (catalogue 46).</summary>
-[Trait("Speed", "Slow")]
+[Trait("Category", "Extended")]
 public sealed class SyncFailureTests : IDisposable
 {
     private readonly string _directory = System.IO.Path.Combine(System.IO.Path.GetTempPath(), "raftstore-sync-" + Guid.NewGuid().ToString("N"));

@@ -9,7 +9,6 @@ namespace RaftStore.Storage.Tests.Fuzzing;
 
 /// <summary>Files with arbitrary bytes are either opened, or refused with an error that names the file.</summary>
 [Trait("Category", "Fuzz")]
-[Trait("Speed", "Slow")]
 public sealed class FileFuzzTests
 {
     private const string Segment = "wal/0000000000000001.wal";

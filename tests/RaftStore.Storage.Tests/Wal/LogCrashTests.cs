@@ -7,7 +7,6 @@ namespace RaftStore.Storage.Tests;
 
 /// <summary>Power cuts and failing operations at every point of random workloads. The segments have 64 KiB, so that each workload has many changes of
 /// segment, purges and recycled files.</summary>
-[Trait("Speed", "Slow")]
 public sealed class LogCrashTests
 {
     private const int Steps = 60;

@@ -2,8 +2,8 @@ using System.Diagnostics;
 
 namespace RaftStore.TestKit.Processes;
 
-/// <summary>One run of the server. Disposing of this object kills it.</summary>
-public sealed class ServerProcess : IDisposable
+/// <summary>One run of the server, or of another program, as a process. Disposing of this object kills it.</summary>
+public sealed class ServerProcess : IRunningServer
 {
     private readonly Process _process;
     private readonly List<string> _lines = [];
@@ -17,7 +17,6 @@ public sealed class ServerProcess : IDisposable
         process.BeginErrorReadLine();
     }
 
-    /// <summary>Its output so far, standard error included.</summary>
     public string Output
     {
         get
@@ -56,7 +55,8 @@ public sealed class ServerProcess : IDisposable
 
     public void Signal(int signal) => Signals.Send(_process.Id, signal);
 
-    /// <summary>Kills it, as a crash would, and waits until it is gone.</summary>
+    public void Terminate() => Signal(Signals.Terminate);
+
     public void Kill()
     {
         if (!_process.HasExited)
@@ -67,7 +67,6 @@ public sealed class ServerProcess : IDisposable
         _process.WaitForExit();
     }
 
-    /// <summary>Waits until it ends by itself and all its output is read; returns its exit code.</summary>
     public async Task<int> ExitCodeAsync(TimeSpan? deadline = null)
     {
         using var over = new CancellationTokenSource(deadline ?? Eventually.Deadline);

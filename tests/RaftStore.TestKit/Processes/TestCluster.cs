@@ -2,14 +2,22 @@ using System.Text.Json;
 
 namespace RaftStore.TestKit.Processes;
 
-/// <summary>A cluster of real processes on loopback, with its data in a temporary directory. Both are gone afterwards.</summary>
+/// <summary>A cluster on loopback, with its data in a temporary directory. Both are gone afterwards.</summary>
 public sealed class TestCluster : IDisposable
 {
     private readonly List<TestNode> _gone = [];
     private readonly IReadOnlyList<TestNode> _initialMembers;
 
+    /// <summary>Creates a cluster of processes. No node runs yet.</summary>
     public TestCluster(int size, params string[] extraArguments)
+        : this(new ProcessLauncher(), size, extraArguments)
     {
+    }
+
+    /// <summary>Creates a cluster. No node runs yet.</summary>
+    public TestCluster(ILauncher launcher, int size, params string[] extraArguments)
+    {
+        Launcher = launcher;
         ExtraArguments = extraArguments;
         Directory = System.IO.Directory.CreateTempSubdirectory("raftstore-test-").FullName;
         Nodes = [.. Enumerable.Range(1, size).Select(number => new TestNode(this, $"n{number}"))];
@@ -18,6 +26,8 @@ public sealed class TestCluster : IDisposable
 
     /// <summary>Server flags for tests that need one leader throughout, even on a machine that stalls for seconds.</summary>
     public static string[] LongTimeouts => ["--election-timeout-min", "6s", "--election-timeout-max", "7s", "--request-timeout", "14s"];
+
+    public ILauncher Launcher { get; }
 
     public string Directory { get; }
 
@@ -32,10 +42,13 @@ public sealed class TestCluster : IDisposable
     /// <summary>The output of every node, for failure messages.</summary>
     public string Logs => string.Join("\n\n", Nodes.Select(node => $"--- {node.Name}\n{Tail(node.Output)}"));
 
+    /// <summary>Starts every node as a process, and waits until all are ready.</summary>
+    public static Task<TestCluster> StartAsync(int size, params string[] extraArguments) => StartAsync(new ProcessLauncher(), size, extraArguments);
+
     /// <summary>Starts every node and waits until all are ready.</summary>
-    public static async Task<TestCluster> StartAsync(int size, params string[] extraArguments)
+    public static async Task<TestCluster> StartAsync(ILauncher launcher, int size, params string[] extraArguments)
     {
-        var cluster = new TestCluster(size, extraArguments);
+        var cluster = new TestCluster(launcher, size, extraArguments);
         try
         {
             foreach (TestNode node in cluster.Nodes)
@@ -80,7 +93,7 @@ public sealed class TestCluster : IDisposable
         return node;
     }
 
-    /// <summary>Removes a node, waits until its process has ended, and returns its exit code.</summary>
+    /// <summary>Removes a node, waits until it has ended, and returns its exit code.</summary>
     public async Task<int> RemoveAsync(TestNode node)
     {
         TestNode asked = Nodes.First(other => other.IsRunning && other != node);
@@ -92,7 +105,7 @@ public sealed class TestCluster : IDisposable
         });
         Nodes = [.. Nodes.Where(other => other != node)];
         _gone.Add(node);
-        return await node.Process.ExitCodeAsync();
+        return await node.Server.ExitCodeAsync();
     }
 
     /// <summary>The role that the leader reports for the member with that name; null if there is no response.</summary>

@@ -2,12 +2,12 @@ using System.Globalization;
 
 namespace RaftStore.TestKit.Processes;
 
-/// <summary>One node of a cluster. Its name, ports and data directory stay the same over several processes.</summary>
+/// <summary>One node of a cluster. Its name, ports and data directory stay the same over several runs.</summary>
 public sealed class TestNode : IDisposable
 {
     private readonly TestCluster _cluster;
     private readonly List<string> _outputOfEarlierRuns = [];
-    private ServerProcess? _process;
+    private IRunningServer? _server;
 
     public TestNode(TestCluster cluster, string name)
     {
@@ -42,12 +42,16 @@ public sealed class TestNode : IDisposable
 
     public string PeerAddress => string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{PeerPort}");
 
-    public bool IsRunning => _process is { HasExited: false };
+    public bool IsRunning => _server is { HasExited: false };
 
-    public ServerProcess Process => _process ?? throw new InvalidOperationException($"{Name} was not started.");
+    /// <summary>Its current or last run.</summary>
+    public IRunningServer Server => _server ?? throw new InvalidOperationException($"{Name} was not started.");
+
+    /// <summary>The same as <see cref="Server"/>, for a node that runs as a process.</summary>
+    public ServerProcess Process => Server as ServerProcess ?? throw new InvalidOperationException($"{Name} is no process: use {nameof(ProcessLauncher)}.");
 
     /// <summary>The output of all its runs.</summary>
-    public string Output => string.Join('\n', [.. _outputOfEarlierRuns, _process?.Output ?? string.Empty]);
+    public string Output => string.Join('\n', [.. _outputOfEarlierRuns, _server?.Output ?? string.Empty]);
 
     /// <summary>The arguments it is started with.</summary>
     public IReadOnlyList<string> Arguments =>
@@ -57,17 +61,19 @@ public sealed class TestNode : IDisposable
             .. (PeerAdvertise is null ? (string[])[] : ["--peer-advertise", PeerAdvertise]), .. _cluster.ExtraArguments,
     ];
 
+    /// <summary>Starts it with the cluster's launcher. With a runner or a <see cref="DllPath"/>, it always gets a process.</summary>
+    /// <param name="runner">A program that runs the server; see <see cref="ServerProcess.Start"/>.</param>
     public void Start(IReadOnlyList<string>? runner = null)
     {
         Assert.False(IsRunning, $"{Name} is running already");
-        ForgetProcess();
-        _process = ServerProcess.Start(Arguments, runner, DllPath);
+        ForgetServer();
+        _server = runner is null && DllPath is null ? _cluster.Launcher.Start(Arguments) : ServerProcess.Start(Arguments, runner, DllPath);
     }
 
     public void Kill()
     {
         MustRun();
-        Process.Kill();
+        Server.Kill();
     }
 
     public void Pause()
@@ -86,26 +92,26 @@ public sealed class TestNode : IDisposable
     public async Task<int> StopAsync()
     {
         MustRun();
-        Process.Signal(Signals.Terminate);
-        return await Process.ExitCodeAsync();
+        Server.Terminate();
+        return await Server.ExitCodeAsync();
     }
 
     public void Dispose()
     {
-        ForgetProcess();
+        ForgetServer();
         Http.Dispose();
     }
 
     /// <summary>Fails the test if the node ended although nobody asked it to.</summary>
     private void MustRun() => Assert.True(IsRunning, $"{Name} ended by itself:\n{Output}");
 
-    private void ForgetProcess()
+    private void ForgetServer()
     {
-        if (_process is not null)
+        if (_server is not null)
         {
-            _process.Dispose();
-            _outputOfEarlierRuns.Add(_process.Output);
-            _process = null;
+            _server.Dispose();
+            _outputOfEarlierRuns.Add(_server.Output);
+            _server = null;
         }
     }
 }

@@ -1,8 +1,9 @@
 using System.Text.Json;
 using Grpc.Core;
+using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
-namespace RaftStore.Etcd.Tests;
+namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary>Requests that once ran a node out of memory or deposed a leader, on real processes with a heap limit of 256 MiB: a quota of 96 MiB.</summary>
 public sealed class MemoryCaseTests : IDisposable
@@ -19,6 +20,7 @@ public sealed class MemoryCaseTests : IDisposable
     public void Dispose() => Enumerable.Reverse(_owned).ToList().ForEach(owned => owned.Dispose());
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task FullStore_RefusesPutsButIsReadRestartedAndEmptied()
     {
         await StartAsync(3, "--log-retention-size", "0", "--snapshot-log-size", "64MiB");
@@ -102,6 +104,7 @@ public sealed class MemoryCaseTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Watches_CatchingUpTogether_TakeTurnsAndMissNothing()
     {
         const int Keys = 20_000;
@@ -154,6 +157,7 @@ public sealed class MemoryCaseTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Transaction_OverLargeRangesThroughAFollower_IsStreamedAndTheLeaderStays()
     {
         const int Keys = 100_000;

@@ -1,7 +1,8 @@
 using System.Text.Json.Nodes;
+using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
-namespace RaftStore.Etcd.Tests;
+namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary>After a restore, a recovery or an import, no number of the old history is accepted or given out again. The source of the behaviour is
 /// <c>etcdutl snapshot restore --bump-revision N --mark-compacted</c> of etcd 3.5.30.</summary>
@@ -10,7 +11,7 @@ public sealed class ForkTests
     [Fact]
     public async Task Restore_SameBackupTwice_CompactsWhatWasLostAndNeverRepeatsAToken()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
         string backup = Path.Combine(cluster.Directory, "backup.snap");
         await cluster.PutAsync(node, "k", "old");
@@ -35,12 +36,12 @@ public sealed class ForkTests
     [Fact]
     public async Task Recover_Directory_CompactsEveryEarlierRevision()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
         long last = (await cluster.PutAsync(node, "k", "v")).Revision;
         node.Kill();
 
-        using ServerProcess recover = ServerProcess.Start(["recover", "--data", node.DataPath]);
+        using IRunningServer recover = Launchers.Any.Start(["recover", "--data", node.DataPath]);
         Assert.Equal(0, await recover.ExitCodeAsync());
         node.Start();
 
@@ -52,7 +53,7 @@ public sealed class ForkTests
     [Fact]
     public async Task Restore_PeerWithAHostName_PrintsFlagsThatStartIt()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
         string backup = Path.Combine(cluster.Directory, "backup.snap");
         await KvctlAsync("snapshot", "save", backup, "--endpoints", node.ClientAddress);
@@ -61,7 +62,7 @@ public sealed class ForkTests
         string printed = await KvctlAsync("snapshot", "restore", backup, "--data", node.DataPath + "2", "--peer", $"n1.store.test:{node.PeerPort}");
 
         string flags = printed.Split("start it:  raftstore ")[1].Split('\n')[0];
-        using ServerProcess process = ServerProcess.Start([.. flags.Split(' '), "--listen", node.ClientAddress]);
+        using IRunningServer process = Launchers.Any.Start([.. flags.Split(' '), "--listen", node.ClientAddress]);
         await Eventually.HoldsAsync("it is ready", node.Http.IsReadyAsync, () => process.Output);
     }
 
@@ -70,8 +71,8 @@ public sealed class ForkTests
     [InlineData(false, "deleted")]
     public async Task Import_IntoAClusterWithoutKeys_ContinuesAboveTheSource(bool isFromEtcd, string watched)
     {
-        using TestCluster from = await TestCluster.StartAsync(1);
-        using TestCluster to = await TestCluster.StartAsync(1);
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
+        using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
         long last = 0;
         for (int i = 0; i < 50; i++)
         {
@@ -99,8 +100,8 @@ public sealed class ForkTests
     [Fact]
     public async Task Import_IntoAClusterWithUsers_LogsIn()
     {
-        using TestCluster from = await TestCluster.StartAsync(1);
-        using TestCluster to = await TestCluster.StartAsync(1);
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
+        using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
         await from.PutAsync(from.Nodes[0], "k", "v");
         using EtcdCaller etcd = new(new Uri(to.Nodes[0].ClientAddress));
         await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "a long password" });
@@ -120,7 +121,7 @@ public sealed class ForkTests
     [Fact]
     public async Task Bump_AsHighAsAccepted_StillAllowsARestore()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         TestNode node = cluster.Nodes[0];
         string backup = Path.Combine(cluster.Directory, "backup.snap");
         await cluster.PutAsync(node, "k", "v");

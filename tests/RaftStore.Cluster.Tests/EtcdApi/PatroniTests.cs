@@ -3,9 +3,10 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Text.Json;
 
-namespace RaftStore.Etcd.Tests;
+namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary>Patroni keeps a PostgreSQL primary and its standby, and finds its state in RaftStore through etcd's JSON gateway.</summary>
+[Trait("Category", "Extended")]
 public sealed class PatroniTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(3);
@@ -14,7 +15,7 @@ public sealed class PatroniTests
     public async Task Patroni_StoresLeaderThenPrimaryKilled_KeepsAPrimary()
     {
         Requires.Command("patroni with PostgreSQL", "sh", "-c", "patroni --version && ls /usr/lib/postgresql/*/bin/initdb");
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         using Patroni first = new(cluster, "pg1");
         await first.HoldsAsync("leader", "running");
         using Patroni second = new(cluster, "pg2");

@@ -1,10 +1,11 @@
 using Grpc.Core;
+using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
-namespace RaftStore.Etcd.Tests;
+namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary>What a follower's clients are told, also while it has trouble.</summary>
-public sealed class FollowerTests
+public sealed class FollowerTests(SharedCluster shared)
 {
     private static readonly string[] Faults = ["--enable-fault-injection"];
 
@@ -12,7 +13,7 @@ public sealed class FollowerTests
     [Fact]
     public async Task SerializableRead_AfterAWriteThroughTheSameFollower_ShowsIt()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        TestCluster cluster = shared.Cluster;
         TestNode follower = (await cluster.FollowersAsync())[0];
         await cluster.HoldsAsync("the rules are upgraded", async () => await TestCluster.StatusNumberAsync(follower, "rulesVersion") > 1);
         using EtcdCaller etcd = new(new Uri(follower.ClientAddress));
@@ -34,7 +35,7 @@ public sealed class FollowerTests
     [InlineData(false)]
     public async Task Lock_FailedCallLeavesLate_ReleasesTheLockUnlessItWasRetried(bool isRetried)
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, Faults);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, Faults);
         TestNode leader = await cluster.LeaderAsync();
         TestNode cut = (await cluster.FollowersAsync())[0];
         using EtcdCaller etcd = new(new Uri(leader.ClientAddress));
@@ -78,7 +79,7 @@ public sealed class FollowerTests
     [Fact]
     public async Task Watches_OnAFollowerWhoseDiskHangs_End()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3, Faults);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, Faults);
         TestNode leader = await cluster.LeaderAsync();
         TestNode hung = (await cluster.FollowersAsync())[0];
         using EtcdCaller etcd = new(new Uri(hung.ClientAddress));

@@ -1,25 +1,27 @@
 using System.Diagnostics;
+using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
-namespace RaftStore.Etcd.Tests;
+namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary><c>kvctl import --from-etcd</c>. RaftStore has etcd's API, so it can be either side.</summary>
-public sealed class ImportTests
+public sealed class ImportTests(SharedCluster shared)
 {
     [Fact]
     public async Task Import_ClusterThatIsWrittenTo_FollowsItUntilInterrupted()
     {
-        using TestCluster from = await TestCluster.StartAsync(1);
-        using TestCluster to = await TestCluster.StartAsync(1);
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
+        using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
 
         await CopyAsync(from.Nodes[0].ClientAddress, to.Nodes[0].ClientAddress);
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Import_RealEtcd_AndBack()
     {
         Requires.Programs("etcd");
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         using RealEtcd old = await RealEtcd.StartAsync();
         using RealEtcd again = await RealEtcd.StartAsync();
 
@@ -30,8 +32,8 @@ public sealed class ImportTests
     [Fact]
     public async Task Import_ClusterWithOtherKeys_IsRefusedUnlessTheyMayBeDeleted()
     {
-        using TestCluster from = await TestCluster.StartAsync(1);
-        using TestCluster to = await TestCluster.StartAsync(1);
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
+        using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
         await target.PutAsync("precious", "1");
         string[] arguments = ["import", "--from-etcd", from.Nodes[0].ClientAddress, "--once", "--endpoints", to.Nodes[0].ClientAddress];
@@ -47,7 +49,7 @@ public sealed class ImportTests
     [Fact]
     public async Task Import_IntoTheSameCluster_IsRefused()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestCluster cluster = shared.Cluster;
 
         (int code, string printed) = await RunAsync(["import", "--from-etcd", cluster.Nodes[0].ClientAddress, "--endpoints", cluster.Nodes[0].ClientAddress]);
 
@@ -58,8 +60,8 @@ public sealed class ImportTests
     [Fact]
     public async Task Import_InterruptedWhileSomethingStillWrites_SaysSo()
     {
-        using TestCluster from = await TestCluster.StartAsync(1);
-        using TestCluster to = await TestCluster.StartAsync(1);
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
+        using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress));
         using CancellationTokenSource end = new();
         Task writing = Task.Run(async () =>

@@ -2,12 +2,13 @@ using System.Diagnostics;
 using dotnet_etcd;
 using Google.Protobuf;
 
-namespace RaftStore.Etcd.Tests;
+namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary>Client libraries for etcd, unchanged, do what their documentation shows.</summary>
-public sealed class ClientLibraryTests
+public sealed class ClientLibraryTests(SharedCluster shared)
 {
     [Fact]
+    [Trait("Category", "Extended")]
     public Task PythonEtcd3_ItsExamples_Work()
     {
         Requires.Command("Debian's package python3-etcd3", "/usr/bin/python3", "-c", "import etcd3");
@@ -15,6 +16,7 @@ public sealed class ClientLibraryTests
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public Task NodeEtcd3_ItsExamples_Work()
     {
         Requires.Command("the npm package etcd3 (in NODE_PATH)", "node", "-e", "require('etcd3')");
@@ -24,7 +26,7 @@ public sealed class ClientLibraryTests
     [Fact]
     public async Task DotnetEtcd_ItsExamples_Work()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        TestCluster cluster = shared.Cluster;
         using EtcdClient client = new(
             string.Join(',', cluster.Nodes.Select(node => node.ClientAddress)),
             configureChannelOptions: options => options.Credentials = Grpc.Core.ChannelCredentials.Insecure);
@@ -63,8 +65,8 @@ public sealed class ClientLibraryTests
 
     private static async Task RunAsync(string program, string script, Func<TestCluster, IEnumerable<string>> arguments)
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
-        string path = Path.Combine(AppContext.BaseDirectory, "Clients", script);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
+        string path = Path.Combine(AppContext.BaseDirectory, "EtcdApi", "Clients", script);
         using Process client = Process.Start(new ProcessStartInfo(program, [path, .. arguments(cluster)])
         {
             RedirectStandardError = true,

@@ -1,7 +1,8 @@
 using Grpc.Core;
+using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
-namespace RaftStore.Etcd.Tests;
+namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary><c>kvctl mirror</c> between real nodes. The integration suite <c>Cells</c> has the faults, the sizes and the documented procedures.</summary>
 public sealed class MirrorTests
@@ -9,8 +10,8 @@ public sealed class MirrorTests
     [Fact]
     public async Task Mirror_LongestTransaction_ArrivesInOneRevision()
     {
-        using TestCluster from = await TestCluster.StartAsync(1);
-        using TestCluster to = await TestCluster.StartAsync(1);
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
+        using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress));
         using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
         using ServerProcess mirror = StartMirror(from, to);
@@ -30,8 +31,8 @@ public sealed class MirrorTests
     [Fact]
     public async Task Promote_MistypedPrefixMatchesNoKey_NeedsForce()
     {
-        using TestCluster from = await TestCluster.StartAsync(1);
-        using TestCluster to = await TestCluster.StartAsync(1);
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
+        using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
         using ServerProcess mirror = Start("--from", from.Nodes[0].ClientAddress);
         await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
 
@@ -48,7 +49,7 @@ public sealed class MirrorTests
     [Fact]
     public async Task Promote_ResumedAfterAWriteToTheSource_IsRefusedUntilTheKeysAreEqual()
     {
-        using TestCluster from = await TestCluster.StartAsync(1), to = await TestCluster.StartAsync(1);
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Nodes[0].ClientAddress));
         await source.PutAsync("p/a", "1");
         using ServerProcess mirror = StartMirror(from, to);
@@ -72,7 +73,7 @@ public sealed class MirrorTests
     [Fact]
     public async Task Mirror_ForeignWriteWhileTheCheckpointCannotGrow_StopsAndNamesTheKey()
     {
-        using TestCluster from = await TestCluster.StartAsync(1), to = await TestCluster.StartAsync(1);
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
         using ServerProcess mirror = StartMirror(from, to);
         await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
@@ -97,7 +98,7 @@ public sealed class MirrorTests
     [Fact]
     public async Task Promote_FullStandbyWithALeasedKey_SaysWhatIsLeftAndFinishesLater()
     {
-        using TestCluster from = await TestCluster.StartAsync(1), to = await TestCluster.StartAsync(1);
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Nodes[0].ClientAddress));
         using ServerProcess put = StartKvctl(from, "put", "p/leased", "1", "--ttl", "1h");
         Assert.Equal(0, await put.ExitCodeAsync());

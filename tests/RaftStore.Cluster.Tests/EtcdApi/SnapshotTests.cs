@@ -1,10 +1,12 @@
 using System.Diagnostics;
 using System.Text.Json;
+using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
-namespace RaftStore.Etcd.Tests;
+namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary>The file that <c>etcdctl snapshot save</c> gets from RaftStore, judged by etcd's own programs.</summary>
+[Trait("Category", "Extended")]
 public sealed class SnapshotTests
 {
     /// <summary>A branch page of bbolt has room for 123 children. With a page for each key, this many leave a single one for the last branch.</summary>
@@ -14,7 +16,7 @@ public sealed class SnapshotTests
     public async Task Save_RestoredByEtcd_HasTheSameKeysRevisionsAndLeases()
     {
         Requires.Programs("etcd", "etcdctl");
-        using TestCluster cluster = await TestCluster.StartAsync(1);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller ours = new(new Uri(cluster.Nodes[0].ClientAddress));
         long revision = await FillAsync(ours);
         string file = Path.Combine(cluster.Directory, "saved.db");

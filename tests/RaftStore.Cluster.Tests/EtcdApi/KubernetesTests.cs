@@ -1,8 +1,9 @@
 using System.Globalization;
 using Grpc.Core;
+using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
-namespace RaftStore.Etcd.Tests;
+namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary>The calls of kube-apiserver's storage layer, with controllers that change objects, a cache that follows them, and the compaction of every few
 /// minutes.</summary>
@@ -18,7 +19,7 @@ public sealed class KubernetesTests
     [Fact]
     public async Task StorageLayer_LeaderKilled_CacheEqualsTheStore()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode leader = await cluster.LeaderAsync();
         TestNode[] others = [.. cluster.Nodes.Where(node => node != leader)];
         using EtcdCaller store = new(new Uri(others[0].ClientAddress));

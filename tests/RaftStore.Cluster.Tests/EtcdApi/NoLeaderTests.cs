@@ -1,7 +1,8 @@
 using Grpc.Core;
+using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
-namespace RaftStore.Etcd.Tests;
+namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary>What etcd's clients get from a node without a majority.</summary>
 public sealed class NoLeaderTests
@@ -9,7 +10,7 @@ public sealed class NoLeaderTests
     [Fact]
     public async Task Node_WithoutALeader_ServesOnlyCallsThatNeedNoLeader()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(2);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 2);
         TestNode left = cluster.Nodes[0];
         await cluster.PutAsync(left, "k", "v");
         await cluster.GetAsync(left, "k");

@@ -2,9 +2,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Grpc.Core;
+using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
-namespace RaftStore.Etcd.Tests;
+namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary>What service managers, probes and StatefulSets do to a node. <c>scripts/integration.sh</c> repeats much of it with the real programs.</summary>
 public sealed class OperatorCaseTests
@@ -13,7 +14,7 @@ public sealed class OperatorCaseTests
     [Fact]
     public async Task Restart_OfTheLeaderUnderWrites_NoCallThatReachesItFails()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode node = await cluster.LeaderAsync();
         using EtcdCaller etcd = new(new Uri(node.ClientAddress));
         int written = 0;
@@ -67,7 +68,7 @@ public sealed class OperatorCaseTests
     public async Task MetricsAddress_ServesProbesWithoutALogin_AndNoKeys()
     {
         string address = $"http://127.0.0.1:{Ports.Next()}";
-        using TestCluster cluster = await TestCluster.StartAsync(1, "--metrics-listen", address);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1, "--metrics-listen", address);
         NodeClient node = cluster.Nodes[0].Http;
         await node.SendJsonAsync(HttpMethod.Put, "/v1/auth/users/root", """{"password":"secret","roles":["root"]}""");
         Assert.Equal(200, (await node.SendJsonAsync(HttpMethod.Post, "/v1/auth/enable", "{}")).Status);
@@ -82,7 +83,7 @@ public sealed class OperatorCaseTests
     [Fact]
     public async Task Connections_LeakedByOneClient_AreEvictedForOthers()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1, "--connection-limit", "20");
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1, "--connection-limit", "20");
         TestNode node = cluster.Nodes[0];
         List<TcpClient> leaked = [.. Enumerable.Range(0, 30).Select(_ => new TcpClient(new IPEndPoint(IPAddress.Parse("127.0.0.9"), 0)))];
         foreach (TcpClient client in leaked)
@@ -102,13 +103,13 @@ public sealed class OperatorCaseTests
     [Fact]
     public async Task InitialMember_LostItsVolume_JoinsWithTheSameCommandOnceReplaced()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         TestNode lost = cluster.Nodes[2];
         await cluster.PutAsync(lost, "k", "v");
         lost.Kill();
         Directory.Delete(lost.DataPath, recursive: true);
         lost.Start();
-        Assert.Equal(3, await lost.Process.ExitCodeAsync());
+        Assert.Equal(3, await lost.Server.ExitCodeAsync());
         await cluster.AllReadyAsync();
 
         (int code, string output) = await ServerProcess.KvctlAsync(
@@ -124,15 +125,15 @@ public sealed class OperatorCaseTests
     [Fact]
     public async Task PeerListen_OnEveryIPv6Address_TakesIPv4Too()
     {
-        using TestCluster cluster = new(2);
+        using TestCluster cluster = new(Launchers.Any, 2);
         string initialMembers = string.Join(',', cluster.Nodes.Select(node => $"{node.Name}=localhost:{node.PeerPort}"));
-        ServerProcess Start(TestNode node, string host) => ServerProcess.Start(
+        IRunningServer Start(TestNode node, string host) => Launchers.Any.Start(
         [
             "--name", node.Name, "--data", node.DataPath, "--listen", node.ClientAddress, "--cluster", initialMembers, "--insecure",
             "--peer-listen", $"{host}:{node.PeerPort}", "--peer-advertise", $"localhost:{node.PeerPort}",
         ]);
 
-        using ServerProcess first = Start(cluster.Nodes[0], Socket.OSSupportsIPv6 ? "[::]" : "0.0.0.0"), second = Start(cluster.Nodes[1], "127.0.0.1");
+        using IRunningServer first = Start(cluster.Nodes[0], Socket.OSSupportsIPv6 ? "[::]" : "0.0.0.0"), second = Start(cluster.Nodes[1], "127.0.0.1");
 
         await Eventually.HoldsAsync("they form", cluster.Nodes[0].Http.IsReadyAsync, () => first.Output + second.Output);
         using TcpClient overIPv4 = new("127.0.0.1", cluster.Nodes[0].PeerPort);

@@ -1,0 +1,16 @@
+namespace RaftStore.Cluster.Tests.Harness;
+
+/// <summary>Three nodes for all tests that inject no fault. The tests run in parallel, so each uses its own keys.</summary>
+public sealed class SharedCluster : IAsyncLifetime
+{
+    internal TestCluster Cluster { get; private set; } = null!;
+
+    public async ValueTask InitializeAsync() => Cluster = await TestCluster.StartAsync(Launchers.Any, 3,
+        "--heartbeat-interval", "200ms", "--election-timeout-min", "10s", "--election-timeout-max", "11s", "--request-timeout", "1m");
+
+    public ValueTask DisposeAsync()
+    {
+        Cluster.Dispose();
+        return ValueTask.CompletedTask;
+    }
+}

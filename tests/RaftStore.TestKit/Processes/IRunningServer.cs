@@ -1,0 +1,19 @@
+namespace RaftStore.TestKit.Processes;
+
+/// <summary>One run of the server, from an <see cref="ILauncher"/>. Disposing of this object kills it.</summary>
+public interface IRunningServer : IDisposable
+{
+    /// <summary>Its output so far, standard error included.</summary>
+    string Output { get; }
+
+    bool HasExited { get; }
+
+    /// <summary>Asks it to shut down, as SIGTERM does, and returns at once.</summary>
+    void Terminate();
+
+    /// <summary>Kills it, as a crash would, and waits until it is gone.</summary>
+    void Kill();
+
+    /// <summary>Waits until it ends by itself and all its output is read; returns its exit code.</summary>
+    Task<int> ExitCodeAsync(TimeSpan? deadline = null);
+}
