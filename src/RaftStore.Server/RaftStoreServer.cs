@@ -15,8 +15,6 @@ namespace RaftStore.Server;
 /// <example><code>await using var server = await RaftStoreServer.StartAsync(new() { DataDirectory = path });</code></example>
 public sealed class RaftStoreServer : IAsyncDisposable
 {
-    private const int ReadyPollMs = 10;
-
     /// <summary>How long a stopping node may take to finish pending work. Even if the stop timeout expires, no acknowledged write is lost.</summary>
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(10);
 
@@ -94,11 +92,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Stopping);
         try
         {
-            await _host.WaitUntilStartedAsync(end.Token).ConfigureAwait(false);
-            while (await _node.ConfirmReadAsync(_settings.RequestTimeoutMs).AsTask().WaitAsync(end.Token).ConfigureAwait(false) != RefusalReason.None)
-            {
-                await Task.Delay(ReadyPollMs, end.Token).ConfigureAwait(false);
-            }
+            await _node.WaitUntilReadyAsync(end.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

@@ -272,10 +272,8 @@ internal sealed class Bootstrapper : IDisposable
         {
             try
             {
-                if (await join.RunAsync().ConfigureAwait(false) is { } taken)
+                if (await join.RunAsync().ConfigureAwait(false) is { } taken && TryWriteJoinedIdentity(taken))
                 {
-                    BootstrapLog.Joined(_log, taken.Cluster, taken.Name, taken.Node);
-                    _directory.WriteIdentity(taken);
                     _run(taken);
                 }
             }
@@ -284,6 +282,22 @@ internal sealed class Bootstrapper : IDisposable
                 _fail(e);
             }
         });
+    }
+
+    /// <returns>False after the shutdown, when another process may own the data directory. The node then repeats its request at the next start.</returns>
+    private bool TryWriteJoinedIdentity(NodeIdentity identity)
+    {
+        lock (_gate)
+        {
+            if (_isStopped)
+            {
+                return false;
+            }
+
+            BootstrapLog.Joined(_log, identity.Cluster, identity.Name, identity.Node);
+            _directory.WriteIdentity(identity);
+            return true;
+        }
     }
 
     private void OnBootstrapped(BootstrapStep step)

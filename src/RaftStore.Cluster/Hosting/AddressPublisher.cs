@@ -7,37 +7,16 @@ namespace RaftStore.Cluster.Hosting;
 
 /// <summary>Updates this node's addresses in the configuration if they have changed, so that a node can restart on another machine or port without manual
 /// steps. The addresses are published only once after startup, so that an operator can change them later.</summary>
-internal sealed class AddressPublisher : IDisposable
+internal sealed class AddressPublisher(Replica replica, NodeClock clock, PeerIdentity self, ILogger log)
 {
-    /// <summary>Time between two checks, in milliseconds.</summary>
-    private const int PollMs = 250;
+    /// <summary>Time for this node to apply an update that may have succeeded, in milliseconds.</summary>
+    private const int ApplyMs = 250;
 
     /// <summary>Time to wait after a failed attempt, in milliseconds.</summary>
     private const int RetryMs = 2000;
 
     /// <summary>Timeout of one attempt, in milliseconds.</summary>
     private const int AttemptMs = 5000;
-
-    private readonly Replica _replica;
-    private readonly NodeClock _clock;
-    private readonly PeerIdentity _self;
-    private readonly ILogger _log;
-    private readonly CancellationTokenSource _stop = new();
-
-    /// <summary>Creates the publisher. The publisher does nothing until <see cref="Start"/> is called.</summary>
-    public AddressPublisher(Replica replica, NodeClock clock, PeerIdentity self, ILogger log)
-    {
-        _replica = replica;
-        _clock = clock;
-        _self = self;
-        _log = log;
-    }
-
-    /// <summary>Starts a background task that runs until the configuration has this node's current addresses.</summary>
-    public void Start() => _ = Task.Run(RunAsync);
-
-    /// <inheritdoc/>
-    public void Dispose() => _stop.Cancel();
 
     /// <summary>Builds the membership change that updates this node's addresses.</summary>
     /// <returns>Null if the configuration needs no address update.</returns>
@@ -60,57 +39,48 @@ internal sealed class AddressPublisher : IDisposable
         return isWorthIt ? new MemberUpdate(self.Id, isPeerNew ? self.PeerAddress : null, isClientNew ? self.ClientAddress : null, Instance: null) : null;
     }
 
-    private async Task RunAsync()
+    /// <summary>Runs until the configuration has this node's current addresses, or until the node stops.</summary>
+    public async Task RunAsync()
     {
         bool isMoving = false;
         AdminResult? told = null;
-        try
+        while (await replica.WaitUntilAsync(CanDecide, isBackground: true))
         {
-            while (!_stop.IsCancellationRequested)
+            NodeStatus status = replica.Status;
+            if (FindChange(self, status.AppliedConfiguration) is not { } change)
             {
-                await Task.Delay(PollMs, _stop.Token);
-                NodeStatus status = _replica.Status;
-                bool canLook = !status.Leader.IsNone && !status.IsRemoved && status.AppliedConfiguration.IsMember(_self.Id);
-                if (!canLook)
+                if (isMoving)
                 {
-                    continue;
+                    DiscoveryLog.Moved(log, self.Id, status.Term, status.AppliedIndex);
                 }
 
-                if (FindChange(_self, status.AppliedConfiguration) is not { } change)
-                {
-                    if (isMoving)
-                    {
-                        DiscoveryLog.Moved(_log, _self.Id, status.Term, status.AppliedIndex);
-                    }
-
-                    return;
-                }
-
-                if (!isMoving)
-                {
-                    Member entry = status.AppliedConfiguration.Find(_self.Id)!;
-                    string oldClient = entry.ClientAddress.Length > 0 ? entry.ClientAddress : "none";
-                    DiscoveryLog.Moving(_log, _self.Id, entry.PeerAddress, oldClient, _self.PeerAddress, _self.ClientAddress);
-                    isMoving = true;
-                }
-
-                AdminOutcome outcome = await _replica.ChangeMembershipAsync(change, _clock.NowMs + AttemptMs);
-
-                // Each result below means that the address update may have been applied. The next loop iteration checks the configuration to find out.
-                bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.Unchanged or AdminResult.Unknown or AdminResult.TimedOut
-                    or AdminResult.NoLeader;
-                if (!mayBeDone && told != outcome.Result)
-                {
-                    DiscoveryLog.NotMoved(_log, _self.Id, outcome.Result);
-                    told = outcome.Result;
-                }
-
-                await Task.Delay(mayBeDone ? PollMs : RetryMs, _stop.Token);
+                return;
             }
-        }
-        catch (OperationCanceledException)
-        {
-            // The node is stopping.
+
+            if (!isMoving)
+            {
+                Member entry = status.AppliedConfiguration.Find(self.Id)!;
+                string oldClient = entry.ClientAddress.Length > 0 ? entry.ClientAddress : "none";
+                DiscoveryLog.Moving(log, self.Id, entry.PeerAddress, oldClient, self.PeerAddress, self.ClientAddress);
+                isMoving = true;
+            }
+
+            AdminOutcome outcome = await replica.ChangeMembershipAsync(change, clock.NowMs + AttemptMs);
+
+            // Each result below means that the address update may have been applied. The next loop iteration checks the configuration to find out.
+            bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.Unchanged or AdminResult.Unknown or AdminResult.TimedOut
+                or AdminResult.NoLeader;
+            if (!mayBeDone && told != outcome.Result)
+            {
+                DiscoveryLog.NotMoved(log, self.Id, outcome.Result);
+                told = outcome.Result;
+            }
+
+            await Task.Delay(mayBeDone ? ApplyMs : RetryMs);
         }
     }
+
+    // Only a node that has caught up may conclude that its addresses are right: an entry that it has not applied yet may change them.
+    private bool CanDecide() => replica.Status is { Leader.IsNone: false, IsRemoved: false } status && status.AppliedConfiguration.IsMember(self.Id)
+        && (status.FreshAsOfMs >= 0 || FindChange(self, status.AppliedConfiguration) is not null);
 }

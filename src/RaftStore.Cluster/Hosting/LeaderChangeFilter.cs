@@ -13,6 +13,9 @@ internal sealed class LeaderChangeFilter(NodeId leader, long term)
     private long _term = term;
     private long _missingSinceMs = -1;
 
+    /// <summary>True if the leader is missing, but not yet for long enough to report it.</summary>
+    public bool IsLossPending => _missingSinceMs >= 0 && !_leader.IsNone;
+
     /// <summary>Compares the current leader with the last reported leader.</summary>
     /// <param name="leader">The leader; none if the leader is unknown.</param>
     /// <param name="term">This node's term.</param>

@@ -97,7 +97,8 @@ internal sealed class RunningNode : IDisposable
                 Down = replica.PeerDown,
             };
             transport.Start(callbacks, replica.Status.Configuration);
-            running._addresses.Start();
+            _ = Task.Run(() => running._statusLogger.RunAsync(onFatal));
+            _ = Task.Run(running._addresses.RunAsync);
             NodeLog.Running(log, identity.Name, identity.Node, identity.Cluster, recovered.Found.HardState.Term, LastIndexOf(recovered.Found));
             return running;
         }
@@ -129,8 +130,6 @@ internal sealed class RunningNode : IDisposable
     /// <summary>Closes the connections and the log. Call <see cref="Stop"/> first.</summary>
     public void Dispose()
     {
-        _addresses.Dispose();
-        _statusLogger.Dispose();
         _memory.Dispose();
         _faults?.Dispose();
         Transport.Dispose();

@@ -3,14 +3,14 @@ using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Membership;
 using RaftStore.Node.Runtime;
-using RaftStore.Node.Threads;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Logs changes of the node's status. The logger polls ten times a second, so that the event loop never waits for a log line. Polling may miss a brief
-/// role change, but the new term is always logged.</summary>
-internal sealed class StatusLogger : IDisposable
+/// <summary>Logs changes of the node's status. The logger runs on the thread pool, so that the event loop never waits for a log line. It may miss a brief role
+/// change, but the new term is always logged.</summary>
+internal sealed class StatusLogger
 {
+    /// <summary>How often to check again while a message is being held back, in milliseconds.</summary>
     private const int IntervalMs = 100;
 
     /// <summary>The number of polls to wait before logging that the rules version is too old for zones and leader priorities. A new cluster raises its rules
@@ -23,7 +23,6 @@ internal sealed class StatusLogger : IDisposable
     private readonly string _directory;
     private readonly ILogger _log;
     private readonly Action<string> _onRemoved;
-    private readonly PeriodicThread _thread;
     private readonly LeaderChangeFilter _leaderChanges;
     private readonly QuotaAlarm _quota;
     private readonly bool _hasPlacement;
@@ -31,7 +30,7 @@ internal sealed class StatusLogger : IDisposable
     private NodeStatus _seen;
     private RulesVersion _rules;
 
-    /// <summary>Starts polling.</summary>
+    /// <summary>Logs the status that the node starts with.</summary>
     /// <param name="nameOf">Looks up the name of a connected peer; returns null if the name is unknown. A new leader may not be in this node's configuration
     /// yet.</param>
     /// <param name="onRemoved">Called when this node learns of its removal from the cluster; the argument says how the node learned of the removal.</param>
@@ -58,17 +57,31 @@ internal sealed class StatusLogger : IDisposable
         {
             onRemoved("according to its snapshot");
         }
-
-        _thread = new PeriodicThread("raftstore-status", IntervalMs, Check);
     }
 
     /// <summary>The logged elections and membership changes.</summary>
     public ClusterTimeline Timeline { get; } = new();
 
-    /// <inheritdoc/>
-    public void Dispose() => _thread.Dispose();
+    /// <summary>Logs until the node stops.</summary>
+    /// <param name="onFatal">Called if logging fails. The node must then stop, because it would no longer notice its own removal.</param>
+    public async Task RunAsync(Action<Exception> onFatal)
+    {
+        try
+        {
+            while (await _replica.WaitUntilAsync(Check, isBackground: true))
+            {
+                await Task.Delay(IntervalMs);
+            }
+        }
+        catch (Exception failure)
+        {
+            onFatal(failure);
+        }
+    }
 
-    private void Check()
+    /// <summary>Logs what has changed since the last call.</summary>
+    /// <returns>True if a message is held back, and may become due without any further change.</returns>
+    private bool Check()
     {
         NodeStatus before = _seen;
         _seen = _replica.Status;
@@ -92,6 +105,8 @@ internal sealed class StatusLogger : IDisposable
                 NodeLog.PlacementWaits(_log, _seen.Term, view.AppliedIndex);
             }
         }
+
+        return _leaderChanges.IsLossPending || (_rules < RulesVersion.V5 && _pollsWithOldRules is > 0 and < UpgradePolls && !_seen.Leader.IsNone);
     }
 
     private void NoteChanges(NodeStatus before, NodeStatus now)

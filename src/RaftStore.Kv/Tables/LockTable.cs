@@ -143,9 +143,6 @@ public sealed class LocksView : TableView
     /// <summary>The given lease's claim on a lock, or null.</summary>
     public LockClaim? Find(string name, long lease) => _locks.GetValueOrDefault(name)?.Claims.GetValueOrDefault(lease);
 
-    /// <summary>True if the claim is the first waiter for its lock.</summary>
-    public bool IsNext(LockClaim claim) => _locks.GetValueOrDefault(claim.Name)?.Claims.Keys.Skip(1).FirstOrDefault() == claim.Lease;
-
     /// <summary>The claims on a lock: first the holder, then the waiters.</summary>
     public IEnumerable<LockClaim> All(string name) => _locks.GetValueOrDefault(name)?.Claims.Values ?? [];
 

@@ -33,6 +33,9 @@ internal sealed class EventLoop
     /// <summary>The status after the last iteration. Any thread may read the status.</summary>
     public NodeStatus Status => _components.StatusPublisher.Status;
 
+    /// <inheritdoc cref="StatusPublisher.Changes"/>
+    public ChangeSignal Changes => _components.StatusPublisher.Changes;
+
     /// <summary>The state machine; null while a snapshot is being loaded. Any thread may read this property.</summary>
     public KvStore? Store => _components.Applier.Store;
 

@@ -142,6 +142,17 @@ public sealed class Replica
         return EnqueueRead(revision, deadlineMs, resumeOn);
     }
 
+    /// <summary>Waits until a condition on <see cref="Status"/> or <see cref="View"/> holds. The condition is checked at once, and on the thread pool after
+    /// each change. Heartbeats, latencies, and the commit, durable and first indexes do not count as changes. A brief state may be missed.</summary>
+    /// <param name="condition">Its calls never overlap.</param>
+    /// <param name="timeoutMs">The longest wait, in milliseconds on the machine's clock.</param>
+    /// <param name="isBackground">True to check at most ten times a second. Use this for long waits, which every write would otherwise wake.</param>
+    /// <param name="cancellationToken">Ends the wait without an exception.</param>
+    /// <returns>False after the timeout, after cancellation, or once <see cref="BeginShutdown"/> was called.</returns>
+    public Task<bool> WaitUntilAsync(
+        Func<bool> condition, int timeoutMs = Timeout.Infinite, bool isBackground = false, CancellationToken cancellationToken = default)
+        => _loop.Changes.WaitUntilAsync(condition, timeoutMs, isBackground, cancellationToken);
+
     /// <summary>Asks the leader for the status of all members. Without a leader, returns this node's own view.</summary>
     public ValueTask<ClusterView> DescribeClusterAsync(long deadlineMs)
     {
@@ -227,8 +238,12 @@ public sealed class Replica
     /// <summary>Reports that the process is about to stop, so that the leader does not pick this node as its successor. Requests are still served.</summary>
     public void Drain() => _inputs.AddEvent(new ShutdownInput());
 
-    /// <summary>Refuses new requests from now on. Pending requests still complete.</summary>
-    public void BeginShutdown() => _inputs.Close();
+    /// <summary>Refuses new requests from now on, and ends every <see cref="WaitUntilAsync"/>. Pending requests still complete.</summary>
+    public void BeginShutdown()
+    {
+        _inputs.Close();
+        _loop.Changes.Close();
+    }
 
     /// <summary>Waits until there is input or the time is up. The wait ends earlier if delayed writes are due. Event loop only.</summary>
     /// <param name="timeoutMs">The longest wait, in milliseconds.</param>

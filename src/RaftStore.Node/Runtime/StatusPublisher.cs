@@ -29,19 +29,24 @@ internal sealed class StatusPublisher
 
     public NodeStatus Status => _status;
 
+    /// <summary>Signals a new status or view. Heartbeats and the progress of replication are not signalled, so an idle node wakes nobody.</summary>
+    public ChangeSignal Changes { get; } = new();
+
     /// <summary>Publishes the node's status if it has changed.</summary>
     public void Publish()
     {
         Count();
         NodeStatus old = _status;
         RaftNode core = _context.Core;
-        bool isSame = old.AppliedIndex == core.AppliedIndex && old.CommitIndex == core.CommitIndex && old.DurableIndex == core.DurableIndex
-            && old.Term == core.Term && old.Role == core.Role && old.Leader == VisibleLeader() && old.FirstIndex == core.FirstIndex
+        long freshAsOfMs = FreshAsOfMs();
+        bool hasSameProgress = old.CommitIndex == core.CommitIndex && old.DurableIndex == core.DurableIndex && old.FirstIndex == core.FirstIndex
+            && old.FreshAsOfMs == freshAsOfMs && old.QuorumRoundTripMs == core.QuorumRoundTripMs
+            && old.SyncLatency == _log.SyncLatencyWindow.Summarize(_context.NowMs);
+        bool hasSameState = old.AppliedIndex == core.AppliedIndex && old.Term == core.Term && old.Role == core.Role && old.Leader == VisibleLeader()
             && old.SnapshotIndex == _snapshots.LatestIndex && old.HasLogSpace == _log.HasSpace && old.DiskShortage == _log.Shortage
-            && old.FreshAsOfMs == FreshAsOfMs() && old.IsChangingLeader == IsChangingLeader()
+            && (old.FreshAsOfMs < 0) == (freshAsOfMs < 0) && old.IsChangingLeader == IsChangingLeader()
             && old.IsDiskStuck == core.IsDiskStuck
-            && old.QuorumRoundTripMs == core.QuorumRoundTripMs && ReferenceEquals(old.LastTransfer, core.LastTransfer)
-            && old.SyncLatency == _log.SyncLatencyWindow.Summarize(_context.NowMs) && ReferenceEquals(old.Configuration, core.Configuration)
+            && ReferenceEquals(old.LastTransfer, core.LastTransfer) && ReferenceEquals(old.Configuration, core.Configuration)
             && ReferenceEquals(old.AppliedConfiguration, core.AppliedConfiguration)
             && ReferenceEquals(old.Divergence, _context.Divergence)
             && ReferenceEquals(old.Loading, _context.Loading)
@@ -50,13 +55,18 @@ internal sealed class StatusPublisher
             && ReferenceEquals(old.DamagedLog, _context.DamagedLog)
             && old.HasMemory != _context.IsLowOnMemory
             && old.Repair == _repair.Status;
-        if (!isSame)
+        if (!hasSameState || !hasSameProgress)
         {
             _status = Make();
             if (!ReferenceEquals(old.Configuration, core.Configuration))
             {
                 _context.Outbox.Follow(core.Configuration);
             }
+        }
+
+        if (!hasSameState)
+        {
+            Changes.Notify();
         }
     }
 

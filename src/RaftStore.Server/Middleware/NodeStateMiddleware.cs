@@ -1,28 +1,21 @@
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Responds with 503 unless the node is in the endpoint's <see cref="RequiredNodeState"/>.</summary>
-internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node, ServerSettings settings) : GuardMiddleware(next)
+internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node) : GuardMiddleware(next)
 {
-    private const int PollIntervalMs = 10;
-
     /// <inheritdoc/>
-    protected override ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request) => Check(request.Policy) is { } problem
-        ? WaitForStartAsync(request.Policy, problem, context.RequestAborted) : default;
+    protected override ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request) => Check(request.Policy) is not { } problem ? default
+        : MustWait(request.Policy, problem) ? WaitForStartAsync(request.Policy, context.RequestAborted) : new(problem);
 
     /// <summary>Delays a request to etcd's API until the node has started and loaded its snapshot, or until the request times out.</summary>
-    private async ValueTask<Problem?> WaitForStartAsync(EndpointPolicy policy, Problem? problem, CancellationToken cancellationToken)
+    private async ValueTask<Problem?> WaitForStartAsync(EndpointPolicy policy, CancellationToken cancellationToken)
     {
-        long deadlineMs = node.Clock.NowMs + settings.RequestTimeoutMs;
-        while (policy is { IsEtcd: true, NodeState: RequiredNodeState.Serving }
-            && (problem?.Type == ProblemType.Forming || problem?.Type == ProblemType.NotCaughtUp)
-            && !node.IsSuspended && !node.Stopping.IsCancellationRequested && node.Clock.NowMs < deadlineMs)
-        {
-            await Task.Delay(PollIntervalMs, cancellationToken);
-            problem = Check(policy);
-        }
-
-        return problem;
+        await node.WaitUntilAsync(() => !MustWait(policy, Check(policy)), cancellationToken);
+        return Check(policy);
     }
+
+    private bool MustWait(EndpointPolicy policy, Problem? problem) => policy is { IsEtcd: true, NodeState: RequiredNodeState.Serving }
+        && (problem?.Type == ProblemType.Forming || problem?.Type == ProblemType.NotCaughtUp) && !node.IsSuspended;
 
     private Problem? Check(EndpointPolicy policy)
     {

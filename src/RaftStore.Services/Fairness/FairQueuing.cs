@@ -69,7 +69,7 @@ internal sealed partial class FairQueuing : IDisposable
 
         bool isUrgent = call.IsRenewal || (call.Permission & (RequiredPermission)AdminPermissions.All) != RequiredPermission.None;
         PriorityLevel level = isUrgent ? _operators : bytes > 0 ? _writes : _reads;
-        return new AdmissionTicket(this, level.TryTake(cost, out ConcurrencyPermit seats)
+        return new AdmissionTicket(level.TryTake(cost, out ConcurrencyPermit seats)
             ? null : new QueuedRequest(level, FlowOf(call.Caller), cost) { Bytes = bytes, MaxWaitMs = MaxWaitMs(call) }, seats);
     }
 
@@ -134,20 +134,16 @@ internal sealed partial class FairQueuing : IDisposable
 }
 
 /// <summary>The result of <see cref="FairQueuing.Admit"/>. The default value represents a call that is exempt from queuing.</summary>
-internal readonly struct AdmissionTicket(FairQueuing fairness, QueuedRequest? queued, ConcurrencyPermit seats)
+internal readonly struct AdmissionTicket(QueuedRequest? queued, ConcurrencyPermit seats)
 {
-    /// <summary>The queued request, which the caller must await; null if the call was admitted at once.</summary>
+    /// <summary>The queued request, which the caller must await; null if the call was admitted at once. See <see cref="FairQueuing.Explain"/> for a
+    /// rejection.</summary>
     public QueuedRequest? Queued => queued;
 
     /// <summary>Releases the call's seats. Call this exactly once.</summary>
     /// <param name="hasSucceeded">True if the write was applied or the read was confirmed.</param>
     /// <param name="extraCost">See <see cref="RequestCost.Extra"/>.</param>
-    /// <returns>The error, if the call was rejected in the queue.</returns>
-    public Problem? End(bool hasSucceeded, long extraCost = 0)
-    {
-        (queued?.Seats ?? seats).Release(hasSucceeded, extraCost);
-        return queued is { Rejection: not QueueRejection.None } ? fairness.Explain(queued) : null;
-    }
+    public void End(bool hasSucceeded, long extraCost = 0) => (queued?.Seats ?? seats).Release(hasSucceeded, extraCost);
 }
 
 /// <summary>The result of <see cref="FairQueuing.NextTimeSlice"/>. Await it once. A <c>default</c> instance is already completed.</summary>

@@ -1,7 +1,7 @@
+using System.Runtime.CompilerServices;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Node;
-using RaftStore.Node.Fairness;
 using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
 using RaftStore.Services.Auth;
@@ -27,8 +27,6 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// first election.</summary>
     private const int UpgradeTimeoutMs = 2000;
 
-    private const int UpgradePollMs = 10;
-
     /// <summary>The node's memory budget for responses.</summary>
     public MemoryLimiter Responses => host.Budget.Responses;
 
@@ -45,14 +43,33 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
 
     /// <summary>Waits until this node has caught up as far as the read requires, and returns the state to read from.</summary>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
-    public PendingRead ReadAsync(ServiceCallContext call, ReadConstraints constraints, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<ReadOutcome> ReadAsync(
+        ServiceCallContext call, ReadConstraints constraints, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
     {
-        // A read that waits for a future revision bypasses fair queuing, because it could use up part of the concurrency limit for a long time.
-        bool needsSeat = !constraints.IsStale && constraints.MinRevision <= (View?.Revision ?? 0);
-        AdmissionTicket admission = needsSeat ? fairness.Admit(call, cost: 1, bytes: 0) : default;
-        return admission.Queued is { } queued
-            ? new PendingRead(this, call, constraints, ConfirmInTurnAsync(queued, call, resumeOn), admission)
-            : new PendingRead(this, call, constraints, WaitForConsistencyAsync(call, constraints, resumeOn), admission);
+        long deadlineMs = DeadlineOf(call);
+        bool isAhead = constraints.MinRevision > (View?.Revision ?? 0);
+        if (!constraints.IsStale)
+        {
+            // A read that waits for a future revision bypasses fair queuing, because it could use up part of the concurrency limit for a long time.
+            AdmissionTicket admission = isAhead ? default : fairness.Admit(call, cost: 1, bytes: 0);
+            if (admission.Queued is not null && !await admission.Queued)
+            {
+                return ReadOutcome.Refused(fairness.Explain(admission.Queued));
+            }
+
+            RefusalReason unsure = await Replica.ConfirmReadAsync(deadlineMs, resumeOn, call.WaitsForLeader);
+            admission.End(hasSucceeded: unsure == RefusalReason.None);
+            if (unsure != RefusalReason.None)
+            {
+                return RefuseRead(unsure, constraints);
+            }
+
+            permissions.NoteCaughtUp();
+        }
+
+        RefusalReason behind = isAhead ? await Replica.WaitForRevisionAsync(constraints.MinRevision, deadlineMs) : RefusalReason.None;
+        return behind == RefusalReason.None ? TakeView(call, constraints) : RefuseRead(behind, constraints);
     }
 
     /// <summary>A variant of <see cref="ReadAsync"/> for reads that may visit many keys. The caller resumes on the thread pool once fair queuing lets the scan
@@ -70,22 +87,6 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         return read;
     }
 
-    /// <summary>Completes a read once the catch-up wait is over, and returns the state to read from.</summary>
-    /// <param name="refusal">The reason, if this node failed to catch up.</param>
-    public ReadOutcome EndRead(in ServiceCallContext call, in ReadConstraints constraints, RefusalReason refusal)
-    {
-        if (!constraints.IsStale && refusal == RefusalReason.None)
-        {
-            permissions.NoteCaughtUp();
-        }
-
-        long revision = View?.Revision ?? 0;
-        return refusal == RefusalReason.TimedOut && constraints.MinRevision > revision
-            ? ReadOutcome.Refused(new Problem(ProblemType.Timeout,
-                $"This node did not reach revision {constraints.MinRevision} in time; it is at {revision}. Ask another node, or try again."))
-            : OutcomeMapper.OfRead(refusal) is { } refused ? ReadOutcome.Refused(refused) : TakeView(call, constraints);
-    }
-
     /// <summary>Rechecks that the caller may read a range. The caller's permission may be revoked while a long response is being sent.</summary>
     public bool MayStillRead(in ServiceCallContext call, KeyRange range) => permissions.Rules is not { IsEnabled: true } rules
         || (Authorizer.Check(call, rules) is null && rules.PermissionsOf(call.Caller.Account).MayRead(range));
@@ -100,16 +101,17 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// <summary>Validates and proposes a command, and waits for its outcome.</summary>
     /// <param name="command">The command, including its conditions.</param>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
-    public WriteAwaitable WriteAsync<TCommand>(ServiceCallContext call, TCommand command, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
+    public ValueTask<ChangeOutcome> WriteAsync<TCommand>(
+        ServiceCallContext call, TCommand command, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
         where TCommand : IKvCommand, allows ref struct
     {
         if (Check(command) is { } refused)
         {
-            return new WriteAwaitable(default, refused);
+            return ValueTask.FromResult(new ChangeOutcome(default, refused));
         }
 
         ReadOnlyMemory<byte> encoded = command.Encode();
-        return Submit(call, encoded, RequestCost.Estimate<TCommand>(encoded.Length), command.ValueBytes > 0, resumeOn);
+        return ProposeAsync(call, encoded, RequestCost.Estimate<TCommand>(encoded.Length), command.ValueBytes > 0, resumeOn);
     }
 
     /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
@@ -132,9 +134,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
             using KvReader? before = Replica.OpenReader();
-            WriteAwaitable written =
-                Submit(call, command, RequestCost.Estimate(transaction, command.Length), transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
-            return Noted(WithReader(await written, before));
+            long cost = RequestCost.Estimate(transaction, command.Length);
+            return Noted(WithReader(await ProposeAsync(call, command, cost, transaction.ValueBytes > 0, ContinuationThread.ThreadPool), before));
         }
 
         using ReadOutcome read = await ScanAsync(call, new ReadConstraints(IsStale: isStale));
@@ -253,72 +254,83 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
     }
 
-    /// <summary>Proposes a command once fair queuing has admitted it.</summary>
-    private WriteAwaitable Submit(in ServiceCallContext call, ReadOnlyMemory<byte> command, long cost, bool hasValues, ContinuationThread resumeOn)
+    /// <summary>Checks a command, proposes it, and waits for its outcome. A usual write is suspended only once, at the end.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<ChangeOutcome> ProposeAsync(
+        ServiceCallContext call, ReadOnlyMemory<byte> command, long cost, bool hasValues, ContinuationThread resumeOn)
     {
         AdmissionTicket admission = fairness.Admit(call, cost, command.Length);
+        if (admission.Queued is not null)
+        {
+            // The wait in the queue counts towards the request's timeout.
+            call = call with { DeadlineMs = DeadlineOf(call) };
+            if (!await admission.Queued)
+            {
+                return new ChangeOutcome(default, fairness.Explain(admission.Queued));
+            }
+        }
+
+        (bool isApplied, long extraCost) = (false, 0);
         try
         {
-            ValueTask<WriteOutcome> written = admission.Queued is { } queued
-                ? ProposeInTurnAsync(queued, call, command, hasValues, resumeOn) : ProposeAsync(call, command, hasValues, resumeOn);
-            return new WriteAwaitable(written, audit: call.Audit, admission: admission);
+            if (View?.Rules < RulesVersion.Latest && !await WaitForRulesAsync(KvCommand.RulesFor(command.Span)))
+            {
+                return RefuseWrite(RefusalReason.OldRules);
+            }
+
+            if (hasValues && quota.IsExceeded(command.Length) && MayPropose(call.Caller, command) && await quota.EnforceAsync(command.Length))
+            {
+                return RefuseWrite(RefusalReason.NodeQuota);
+            }
+
+            command = GuardAndRecord(call, command);
+            if (call.Caller.IsAuthenticated && !MayPropose(call.Caller, command))
+            {
+                // Catch up before refusing, because this node may not know a newly granted permission yet.
+                if (await Replica.ConfirmReadAsync(DeadlineOf(call)) is not RefusalReason.None and var unsure)
+                {
+                    return RefuseWrite(unsure);
+                }
+
+                if (!MayPropose(call.Caller, command))
+                {
+                    KvResult forbidden = new(KvStatus.Forbidden, View?.Revision ?? 0, 0, 0, null);
+                    return OutcomeOf(call, new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, forbidden));
+                }
+            }
+
+            // The state machine checks the caller's permissions again when it applies the command.
+            command = call.Caller.IsAuthenticated ? AuthorizedCommand.Encode(call.Caller.Account, command.Span) : command;
+            WriteOutcome written = await Replica.WriteAsync(command, DeadlineOf(call), resumeOn, call.WaitsForLeader);
+            (isApplied, extraCost) = (written.Certainty == WriteCertainty.Applied, admission.Queued is null ? 0 : RequestCost.Extra(written.Result));
+            return OutcomeOf(call, written);
         }
-        catch
+        finally
         {
-            admission.End(hasSucceeded: false);
-            throw;
+            admission.End(isApplied, extraCost);
         }
     }
 
-    private async ValueTask<WriteOutcome> ProposeInTurnAsync(
-        QueuedRequest queued, ServiceCallContext call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn)
+    private static ChangeOutcome OutcomeOf(in ServiceCallContext call, in WriteOutcome written)
     {
-        // The wait in the queue counts towards the request's timeout.
-        call = call with { DeadlineMs = DeadlineOf(call) };
-        return await queued ? await ProposeAsync(call, command, hasValues, resumeOn) : new(WriteCertainty.NotApplied, RefusalReason.Overloaded, default);
+        call.Audit?.NoteRevision(written.Result.Revision);
+        return new ChangeOutcome(written.Result, OutcomeMapper.OfWrite(written));
     }
 
-    private async ValueTask<RefusalReason> ConfirmInTurnAsync(QueuedRequest queued, ServiceCallContext call, ContinuationThread resumeOn)
-    {
-        long deadlineMs = DeadlineOf(call);
-        return await queued ? await Replica.ConfirmReadAsync(deadlineMs, resumeOn, call.WaitsForLeader) : RefusalReason.Overloaded;
-    }
-
-    /// <summary>Proposes a command, unless a member is too old to decode it or this node's quota would be exceeded.</summary>
-    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCallContext call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn) =>
-        View?.Rules < RulesVersion.Latest ? ProposeIfSupportedAsync(call, command, hasValues) : ProposeWithinQuotaAsync(call, command, hasValues, resumeOn);
-
-    private async ValueTask<WriteOutcome> ProposeIfSupportedAsync(ServiceCallContext call, ReadOnlyMemory<byte> command, bool hasValues) =>
-        await WaitForRulesAsync(KvCommand.RulesFor(command.Span)) ? await ProposeWithinQuotaAsync(call, command, hasValues, ContinuationThread.ThreadPool)
-            : new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.OldRules, default);
+    private static ChangeOutcome RefuseWrite(RefusalReason reason) =>
+        new(default, OutcomeMapper.OfWrite(new WriteOutcome(WriteCertainty.NotApplied, reason, default)));
 
     /// <summary>Waits briefly for the cluster to reach the needed rules version. The first write to a new cluster waits for the latest rules version, so that
     /// the cluster starts with the latest defaults.</summary>
     /// <returns>False if the cluster has not reached the required rules version.</returns>
     private async ValueTask<bool> WaitForRulesAsync(RulesVersion needed)
     {
-        long endMs = host.Clock.NowMs + UpgradeTimeoutMs;
-        while (View is { } view && view.Rules < (view.Revision == 1 ? RulesVersion.Latest : needed) && host.Clock.NowMs < endMs)
-        {
-            await Task.Delay(UpgradePollMs);
-        }
-
+        await Replica.WaitUntilAsync(() => View is not { } view || view.Rules >= (view.Revision == 1 ? RulesVersion.Latest : needed), UpgradeTimeoutMs);
         return (View?.Rules ?? RulesVersion.V1) >= needed;
     }
 
-    /// <summary>Proposes a command, unless the command writes values and would exceed this node's quota.</summary>
-    private ValueTask<WriteOutcome> ProposeWithinQuotaAsync(
-        in ServiceCallContext call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn) =>
-        hasValues && quota.IsExceeded(command.Length) && MayPropose(call.Caller, command)
-            ? ProposeIfItFitsAsync(call, command) : ProposeAsync(call, command, resumeOn);
-
-    private async ValueTask<WriteOutcome> ProposeIfItFitsAsync(ServiceCallContext call, ReadOnlyMemory<byte> command) =>
-        await quota.EnforceAsync(command.Length)
-            ? new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NodeQuota, default)
-            : await ProposeAsync(call, command, ContinuationThread.ThreadPool);
-
-    /// <summary>Proposes a command for a caller. The state machine checks the caller's permissions when it applies the command.</summary>
-    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCallContext call, ReadOnlyMemory<byte> command, ContinuationThread resumeOn)
+    /// <summary>Adds the call's idempotency key and fencing token to a command, and reports its keys to the audit log and the traffic sampler.</summary>
+    private ReadOnlyMemory<byte> GuardAndRecord(in ServiceCallContext call, ReadOnlyMemory<byte> command)
     {
         ReadOnlyMemory<byte> guarded = call.Guard?.Around(command) ?? command;
         if (call.Audit is { } audit)
@@ -332,24 +344,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             KvCommand.IsAllowed(command.Span, AccountPermissions.All.WithObserver(observer));
         }
 
-        if (!call.Caller.IsAuthenticated)
-        {
-            return Replica.WriteAsync(guarded, DeadlineOf(call), resumeOn, call.WaitsForLeader);
-        }
-
-        ReadOnlyMemory<byte> acting = AuthorizedCommand.Encode(call.Caller.Account, guarded.Span);
-        return MayPropose(call.Caller, guarded)
-            ? Replica.WriteAsync(acting, DeadlineOf(call), resumeOn, call.WaitsForLeader) : ProposeByNewestRulesAsync(call, guarded, acting);
-    }
-
-    /// <summary>Catches up with the leader, and proposes the command only if it is permitted. Without catching up, this node could miss a newly granted
-    /// permission.</summary>
-    private async ValueTask<WriteOutcome> ProposeByNewestRulesAsync(ServiceCallContext call, ReadOnlyMemory<byte> command, ReadOnlyMemory<byte> acting)
-    {
-        RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));
-        return unsure != RefusalReason.None ? new WriteOutcome(WriteCertainty.NotApplied, unsure, default)
-            : MayPropose(call.Caller, command) ? await Replica.WriteAsync(acting, DeadlineOf(call))
-            : new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, new KvResult(KvStatus.Forbidden, View?.Revision ?? 0, 0, 0, null));
+        return guarded;
     }
 
     private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) =>
@@ -358,17 +353,13 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// <summary>A call's deadline, in milliseconds on the node's clock.</summary>
     public long DeadlineOf(in ServiceCallContext call) => call.DeadlineFrom(host.Clock.NowMs, settings);
 
-    private ValueTask<RefusalReason> WaitForConsistencyAsync(in ServiceCallContext call, in ReadConstraints constraints, ContinuationThread resumeOn)
+    private ReadOutcome RefuseRead(RefusalReason reason, in ReadConstraints constraints)
     {
-        return constraints.MinRevision > (View?.Revision ?? 0)
-            ? WaitForRevisionAsync(constraints.MinRevision, constraints.IsStale, DeadlineOf(call))
-            : constraints.IsStale ? ValueTask.FromResult(RefusalReason.None) : Replica.ConfirmReadAsync(DeadlineOf(call), resumeOn, call.WaitsForLeader);
-    }
-
-    private async ValueTask<RefusalReason> WaitForRevisionAsync(long revision, bool isStale, long deadlineMs)
-    {
-        RefusalReason refusal = isStale ? RefusalReason.None : await Replica.ConfirmReadAsync(deadlineMs);
-        return refusal == RefusalReason.None ? await Replica.WaitForRevisionAsync(revision, deadlineMs) : refusal;
+        long revision = View?.Revision ?? 0;
+        return ReadOutcome.Refused(reason == RefusalReason.TimedOut && constraints.MinRevision > revision
+            ? new Problem(ProblemType.Timeout,
+                $"This node did not reach revision {constraints.MinRevision} in time; it is at {revision}. Ask another node, or try again.")
+            : OutcomeMapper.OfRead(reason)!);
     }
 
     private Problem ValueTooLong()

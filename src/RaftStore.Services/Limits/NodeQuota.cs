@@ -9,8 +9,8 @@ namespace RaftStore.Services.Limits;
 /// making the whole cluster read-only. The cluster stays read-only until an operator allows writes again.</summary>
 internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<NodeQuota> log)
 {
-    /// <summary>How often the store's size is checked. Between two checks, writes sent to other nodes can push the store over this node's quota.</summary>
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
+    /// <summary>The pause after an attempt to make the store read-only, in milliseconds. Without a leader, an attempt fails at once.</summary>
+    private const int RetryMs = 100;
 
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
@@ -42,16 +42,17 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
         return (await replica.WriteAsync(AuthorizedCommand.Encode(Caller.Cluster.Account, change.Span), DeadlineMs)).Certainty != WriteCertainty.Applied;
     }
 
-    /// <summary>Periodically enforces the quota, to catch writes that arrive through other nodes. Runs until cancelled.</summary>
+    /// <summary>Enforces the quota against writes that arrive through other nodes. They can push the store over the quota before this node notices. Runs until
+    /// cancelled.</summary>
     public async Task RunAsync(CancellationToken stoppingToken)
     {
-        using PeriodicTimer timer = new(Interval);
-        while (settings.QuotaBytes > 0 && await timer.WaitForNextTickAsync(stoppingToken))
+        Replica replica = host.StartedReplica;
+        while (settings.QuotaBytes > 0 && await replica.WaitUntilAsync(MustEnforce, isBackground: true, cancellationToken: stoppingToken))
         {
-            if (IsExceeded(moreBytes: 0) && host.StartedReplica.View is { Limits.IsReadOnly: false })
-            {
-                await EnforceAsync(moreBytes: 0);
-            }
+            await EnforceAsync(moreBytes: 0);
+            await Task.Delay(RetryMs, stoppingToken);
         }
+
+        bool MustEnforce() => IsExceeded(moreBytes: 0) && replica.View is { Limits.IsReadOnly: false };
     }
 }

@@ -3,17 +3,18 @@ using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 using RaftStore.Services.Leases;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Services.Locks;
 
 /// <summary>Acquires locks on behalf of callers, and waits in a lock's queue if necessary. Thread-safe.</summary>
-internal sealed class LockService(NodeHost host, KvService store, LeaseService leases, Authorizer permissions)
+internal sealed class LockService(NodeHost host, NodeService node, KvService store, LeaseService leases, Authorizer permissions)
 {
-    /// <summary>How often the first waiter checks whether the lock is free, in milliseconds.</summary>
-    private const int NextPollMs = 5;
+    /// <summary>The wait of a detached claim ends after this many milliseconds without a leader, so that the client can retry on another node.</summary>
+    private const int MaxLeaderlessMs = 2000;
 
-    /// <summary>How often a waiter checks the lock if it is not first in the queue, in milliseconds.</summary>
-    private const int OthersPollMs = 250;
+    /// <summary>The pause after a failed renewal of a claim that holds its lock, in milliseconds.</summary>
+    private const int RetryMs = 250;
 
     private readonly LockWaiters _waiters = new(host);
 
@@ -34,7 +35,10 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
         ServiceCallContext call, string name, long lease, TimeSpan wait, CancellationToken caller)
     {
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, host.Stopping);
-        long token = await _waiters.WaitAsync(name, lease, wait, end.Token);
+        Task<long> waiting = _waiters.WaitAsync(name, lease, (long)wait.TotalMilliseconds, end.Token);
+        await Task.WhenAny(waiting, node.WhenLeaderIsLostAsync(MaxLeaderlessMs));
+        await end.CancelAsync();
+        long token = await waiting;
 
         // Check the permission after the wait, because a lagging node may have learned of a new permission in the meantime.
         return !MayTakeLock(call.Caller, name) ? (0, permissions.Check(call) ?? Authorizer.Refuse(isAuthenticated: true))
@@ -123,7 +127,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     }
 
     /// <summary>Reads the state that shows who holds a lock, and who waits for it.</summary>
-    public PendingRead ReadAsync(ServiceCallContext call, bool isStale) => store.ReadAsync(call, new ReadConstraints(isStale));
+    public ValueTask<ReadOutcome> ReadAsync(ServiceCallContext call, bool isStale) => store.ReadAsync(call, new ReadConstraints(isStale));
 
     private async ValueTask<bool> IsOverAsync(ServiceCallContext call, string name, long lease) =>
         await store.ReadAsync(call, default) is { View: { } view, Problem: null } && view.Table<LocksView>().Find(name, lease) is null;
@@ -155,11 +159,9 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     /// shared with another request.</returns>
     private async Task<long?> WaitAsync(ServiceCallContext call, LockClaim claim, long ttlMs, long endMs, CancellationToken end)
     {
+        long token = 0;
         for (long renewMs = host.Clock.NowMs + (ttlMs / 3); !end.IsCancellationRequested && host.Clock.NowMs < endMs;)
         {
-            // The claim is missing from the view if this node has not applied it yet.
-            LocksView? locks = host.StartedReplica.View?.Table<LocksView>();
-            long token = locks?.Find(claim.Name, claim.Lease)?.Token ?? 0;
             if (token > 0 || host.Clock.NowMs >= renewMs)
             {
                 // Renew the lease through the Raft log, because this node may not know yet that the claim has ended. Also renew when the lock is acquired, so
@@ -181,9 +183,10 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
                 }
 
                 renewMs = host.Clock.NowMs + (ttlMs / 3);
+                await Task.Delay(token > 0 ? RetryMs : 0, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
-            await Task.Delay(locks?.IsNext(claim) == true ? NextPollMs : OthersPollMs, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            token = await _waiters.WaitAsync(claim.Name, claim.Lease, Math.Min(renewMs, endMs) - host.Clock.NowMs, end);
         }
 
         return 0;

@@ -1,32 +1,25 @@
-using RaftStore.Node;
-
 namespace RaftStore.Services.Locks;
 
-/// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock. Granting a lock always creates a revision, so one loop
-/// that watches for new revisions can wake all waiting requests. The loop runs only while requests wait. Thread-safe.</summary>
+/// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock. All requests share one wait on the replica, so a write
+/// wakes one task, however many requests wait. Thread-safe.</summary>
 internal sealed class LockWaiters(NodeHost host)
 {
-    /// <summary>How often the loop checks whether any request still waits, in milliseconds.</summary>
-    private const int CheckMs = 1000;
-
-    /// <summary>The retry delay while the node has no loaded state, in milliseconds.</summary>
-    private const int RetryMs = 100;
-
-    /// <summary>Waiting requests end after this many milliseconds without a leader, so that clients can retry on another node.</summary>
-    private const int MaxLeaderlessMs = 2000;
-
     private readonly Lock _gate = new();
     private readonly HashSet<Waiter> _waiting = [];
+    private LocksView? _seen;
     private bool _isFollowing;
 
-    /// <summary>Waits until a lease's claim holds its lock.</summary>
-    /// <returns>The fencing token; 0 if the wait has timed out or was cancelled, or if this node has no leader.</returns>
-    public async Task<long> WaitAsync(string name, long lease, TimeSpan wait, CancellationToken cancellationToken)
+    private LocksView? Locks => host.StartedReplica.View?.Table<LocksView>();
+
+    /// <summary>Waits until a lease's claim holds its lock. The claim need not be applied on this node yet.</summary>
+    /// <param name="waitMs">The longest wait, in milliseconds on the node's clock. A timer has a limit, so a wait of more than 24 days ends early.</param>
+    /// <returns>The fencing token; 0 if the wait has timed out or was cancelled.</returns>
+    public async Task<long> WaitAsync(string name, long lease, long waitMs, CancellationToken cancellationToken)
     {
         Waiter waiter = new(name, lease);
         lock (_gate)
         {
-            if (waiter.TryWake(host.StartedReplica.View?.Table<LocksView>()))
+            if (waiter.TryWake(Locks))
             {
                 return waiter.Token;
             }
@@ -36,6 +29,7 @@ internal sealed class LockWaiters(NodeHost host)
             _isFollowing = true;
         }
 
+        TimeSpan wait = TimeSpan.FromMilliseconds(Math.Clamp(Math.Ceiling(waitMs / host.Clock.Factor), 0, int.MaxValue));
         await waiter.Task.WaitAsync(wait, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (_gate)
         {
@@ -44,35 +38,22 @@ internal sealed class LockWaiters(NodeHost host)
         }
     }
 
-    private async Task FollowAsync()
-    {
-        long leaderSeenMs = host.Clock.NowMs;
-        for (LocksView? seen = null; Wake(ref seen, endsAll: host.Clock.NowMs - leaderSeenMs >= MaxLeaderlessMs) is { } revision;)
-        {
-            if (await host.StartedReplica.WaitForRevisionAsync(revision + 1, host.Clock.NowMs + CheckMs) is not (RefusalReason.None or RefusalReason.TimedOut))
-            {
-                await Task.Delay(RetryMs);
-            }
+    private Task<bool> FollowAsync() => host.StartedReplica.WaitUntilAsync(WakeHolders);
 
-            leaderSeenMs = host.StartedReplica.Status.Leader.IsNone ? leaderSeenMs : host.Clock.NowMs;
-        }
-    }
-
-    /// <returns>The store's current revision; null if no request is waiting for a lock any more.</returns>
-    private long? Wake(ref LocksView? seen, bool endsAll)
+    /// <returns>True if no request waits any more.</returns>
+    private bool WakeHolders()
     {
         lock (_gate)
         {
-            KvView? view = host.StartedReplica.View;
-            LocksView? locks = view?.Table<LocksView>();
-            if (locks != seen || endsAll)
+            LocksView? locks = Locks;
+            if (locks != _seen)
             {
-                seen = locks;
-                _waiting.RemoveWhere(waiter => waiter.TryWake(locks) || (endsAll && waiter.TrySetResult()));
+                _seen = locks;
+                _waiting.RemoveWhere(waiter => waiter.TryWake(_seen));
             }
 
             _isFollowing = _waiting.Count > 0;
-            return _isFollowing ? view?.Revision ?? 0 : null;
+            return !_isFollowing;
         }
     }
 

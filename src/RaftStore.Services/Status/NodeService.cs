@@ -3,6 +3,7 @@ using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Tls;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node;
+using RaftStore.Node.Runtime;
 using RaftStore.Node.Threads;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
@@ -17,7 +18,11 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// waiting.</summary>
     private const int CatchUpTimeoutMs = 30_000;
 
-    private const int PollIntervalMs = 10;
+    /// <summary>The pause before a refused read is repeated if the node's status does not explain the refusal, in milliseconds.</summary>
+    private const int RetryMs = 10;
+
+    /// <summary>The running waits for the loss of the leader, by their duration. Each caller uses one fixed duration.</summary>
+    private readonly Dictionary<int, Task> _leaderLosses = [];
 
     private readonly TaskCompletionSource _serving = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly long _heapLimitBytes = host.Tuning is null ? MemoryBudget.DefaultBytes : host.Budget.TotalBytes;
@@ -131,9 +136,66 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
         await host.WaitUntilStartedAsync(cancellationToken);
         while (await ConfirmReadAsync(CatchUpTimeoutMs) is RefusalReason.Loading or RefusalReason.Overloaded || IsNewReadReplica)
         {
-            await Task.Delay(PollIntervalMs, cancellationToken);
+            await WaitToRetryAsync(() => Status.Loading is null && !IsNewReadReplica, cancellationToken);
         }
 
         _serving.SetResult();
+    }
+
+    /// <summary>Waits until the node has started and has confirmed a linearizable read.</summary>
+    public async Task WaitUntilReadyAsync(CancellationToken cancellationToken)
+    {
+        await host.WaitUntilStartedAsync(cancellationToken).ConfigureAwait(false);
+        while (await ConfirmReadAsync(settings.RequestTimeoutMs).AsTask().WaitAsync(cancellationToken).ConfigureAwait(false) != RefusalReason.None)
+        {
+            await WaitToRetryAsync(() => Status is { Leader.IsNone: false, Loading: null, Divergence: null }, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Waits until the node has started and a condition holds; see <see cref="Replica.WaitUntilAsync"/>. The wait also ends after the request timeout,
+    /// or when the server begins to stop.</summary>
+    /// <exception cref="OperationCanceledException">The caller has cancelled.</exception>
+    public async Task WaitUntilAsync(Func<bool> condition, CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Stopping);
+        end.CancelAfter(settings.RequestTimeoutMs);
+        Task started = host.WaitUntilStartedAsync(end.Token);
+        await started.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (host.Replica is { } replica)
+        {
+            await replica.WaitUntilAsync(condition, cancellationToken: end.Token);
+        }
+
+        cancellationToken.ThrowIfCancellationRequested();
+    }
+
+    /// <summary>Completes when there has been no leader for the given time, or when the server begins to stop. All callers share one wait, because Kubernetes
+    /// alone opens about a hundred streams. Needs <see cref="IsStarted"/>.</summary>
+    public Task WhenLeaderIsLostAsync(int durationMs)
+    {
+        lock (_leaderLosses)
+        {
+            return _leaderLosses[durationMs] =
+                _leaderLosses.GetValueOrDefault(durationMs) is { IsCompleted: false } running ? running : WaitForLeaderLossAsync(durationMs);
+        }
+    }
+
+    private async Task WaitForLeaderLossAsync(int durationMs)
+    {
+        Replica replica = host.StartedReplica;
+        for (bool hasLeader = true; hasLeader;)
+        {
+            hasLeader = await replica.WaitUntilAsync(() => Status.Leader.IsNone, isBackground: true, cancellationToken: Stopping)
+                && await replica.WaitUntilAsync(() => !Status.Leader.IsNone, durationMs, cancellationToken: Stopping);
+        }
+    }
+
+    /// <summary>Waits until a refused read may succeed. The status does not show a full input queue, so that case gets a short pause.</summary>
+    private async Task WaitToRetryAsync(Func<bool> maySucceed, CancellationToken cancellationToken)
+    {
+        if (maySucceed() || !await host.StartedReplica.WaitUntilAsync(maySucceed, cancellationToken: cancellationToken).ConfigureAwait(false))
+        {
+            await Task.Delay(RetryMs, cancellationToken).ConfigureAwait(false);
+        }
     }
 }

@@ -55,6 +55,20 @@ public sealed class LockApiTests(OneNode node)
         Assert.True((long)(await OkAsync(waiting))["token"]! > (long)first["token"]!);
     }
 
+    // A timer accepts at most 49 days.
+    [Fact]
+    public async Task Lock_WaitLongerThanATimerAllows_GetsItsTurn()
+    {
+        string target = "/v1/locks/" + OneNode.Key();
+        JsonNode first = await OkAsync(PostAsync(target, """{"ttl":"60s"}"""));
+        Task<HttpResponseMessage> waiting = PostAsync(target, """{"ttl":"8000h","wait":"100000h"}""");
+        await WaitingAsync(target, 1);
+
+        await OkAsync(node.SendAsync(HttpMethod.Delete, $"{target}?token={first["token"]}"));
+
+        Assert.True((long)(await OkAsync(waiting))["token"]! > (long)first["token"]!);
+    }
+
     [Fact]
     public async Task Lock_WaitingClientLeaves_LeavesTheQueue()
     {

@@ -15,9 +15,6 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
     /// <summary>A stream ends after this many election timeouts without a leader.</summary>
     private const int MaxTimeouts = 3;
 
-    private readonly Lock _gate = new();
-    private Task _leaderLost = Task.CompletedTask;
-
     /// <summary>Checks a call when it begins. As in etcd, a learner serves only status calls and serializable reads. Read replicas, and learners that will be
     /// promoted automatically, are exempt from the restrictions on learners.</summary>
     public void Check(HttpContext context, object request)
@@ -39,7 +36,8 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
         CheckLeader(context);
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, node.Stopping);
         Task responding = handler(call with { Cancelled = end.Token });
-        Task lost = WantsLeader(context) ? WhenLeaderIsLostAsync().WaitAsync(end.Token) : Task.Delay(Timeout.Infinite, end.Token);
+        Task lost = WantsLeader(context)
+            ? node.WhenLeaderIsLostAsync(MaxTimeouts * settings.MinElectionTimeoutMs).WaitAsync(end.Token) : Task.Delay(Timeout.Infinite, end.Token);
         Task first = await Task.WhenAny(responding, lost);
         await end.CancelAsync();
         if (first == responding && !node.Stopping.IsCancellationRequested)
@@ -73,25 +71,6 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
         if (node.Status.IsLeaderless && WantsLeader(context))
         {
             throw EtcdErrors.NoLeader();
-        }
-    }
-
-    /// <summary>Completes when the leader is lost. All streams share one timer, because Kubernetes alone opens about a hundred streams.</summary>
-    private Task WhenLeaderIsLostAsync()
-    {
-        lock (_gate)
-        {
-            return _leaderLost = _leaderLost.IsCompleted ? WatchLeaderAsync(node.Stopping) : _leaderLost;
-        }
-    }
-
-    private async Task WatchLeaderAsync(CancellationToken end)
-    {
-        int intervalMs = settings.MinElectionTimeoutMs / 2;
-        for (int without = 0; without < 2 * MaxTimeouts && !end.IsCancellationRequested;)
-        {
-            await Task.Delay(intervalMs, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            without = node.Status.Leader.IsNone ? without + 1 : 0;
         }
     }
 }
