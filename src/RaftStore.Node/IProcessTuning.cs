@@ -8,8 +8,7 @@ public interface IProcessTuning
     /// alive, so a full garbage collection is quick. This method may block.</summary>
     void CollectGarbage();
 
-    /// <summary>Called four times a second on the thread pool, one call at a time. This method must not throw.</summary>
-    /// <param name="idleCores">The average number of idle cores since the last call; 0 if the system does not report it.</param>
-    /// <param name="requests">The approximate number of pending requests.</param>
-    void OnLoadSampled(double idleCores, int requests);
+    /// <summary>Called up to four times a second on the event loop's thread. This method must not throw or block.</summary>
+    /// <param name="activeClients">The number of client connections that sent data since the last call.</param>
+    void OnLoadSampled(int activeClients);
 }

@@ -9,7 +9,6 @@ namespace RaftStore.Node;
 /// <param name="ForwardedWrites">Writes forwarded to the leader.</param>
 /// <param name="ForwardedWritesServed">Writes proposed for other members.</param>
 /// <param name="ForwardedWritesRetried">Forwarded writes that were retried after the log showed that the earlier attempt had not committed.</param>
-/// <param name="DelayedWrites">Writes that arrived while this node was waiting for a larger batch.</param>
 /// <param name="RefusedWrites">Writes refused because a queue, a table or the disk was full.</param>
 /// <param name="TimedOutWrites">Writes that timed out.</param>
 /// <param name="FailedWrites">Local writes that failed in the event loop: they were not applied, or their outcome is unknown.</param>
@@ -36,7 +35,6 @@ public readonly record struct NodeCounters(
     long ForwardedWrites,
     long ForwardedWritesServed,
     long ForwardedWritesRetried,
-    long DelayedWrites,
     long RefusedWrites,
     long TimedOutWrites,
     long FailedWrites,

@@ -28,9 +28,6 @@ public sealed record NodeOptions
     /// <summary>Maximum number of callers that may wait. Further requests are refused.</summary>
     public int MaxWaiters { get; init; } = 100_000;
 
-    /// <summary>How long concurrent writes may wait for a larger batch while the CPU is saturated, in milliseconds; 0 for no wait.</summary>
-    public int MaxCommitDelayMs { get; init; }
-
     /// <summary>The log size that triggers a snapshot, in bytes. If the last snapshot is larger than this value, the log may grow to that snapshot's size
     /// before the next snapshot is taken.</summary>
     public long SnapshotLogBytes { get; init; } = 256L << 20;

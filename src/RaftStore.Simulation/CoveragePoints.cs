@@ -119,7 +119,6 @@ public static class CoveragePoints
         "fence refused a write",
         "late repetition refused by its session",
         "forwarded write missing from the log and retried",
-        "write waited for a larger batch",
         "frame arrived twice",
         "frame lost",
         "frame overtook one of an older connection",

@@ -260,7 +260,6 @@ internal sealed class SimulationRun : SimulatedWorld
         {
             Coverage.Hit("leader given up on evidence", counters.LeaderFailures);
             Coverage.Hit("forwarded write missing from the log and retried", counters.ForwardedWritesRetried);
-            Coverage.Hit("write waited for a larger batch", counters.DelayedWrites);
         }
     }
 

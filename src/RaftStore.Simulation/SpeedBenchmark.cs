@@ -65,7 +65,6 @@ public static class SpeedBenchmark
                 Machines = Machines,
                 MembershipEveryMs = 0,
                 WipeEveryMs = 0,
-                DelaysCommits = false,
                 OperationsPerSecond = OperationsPerSecond,
             });
 }

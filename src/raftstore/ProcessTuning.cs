@@ -11,18 +11,11 @@ namespace RaftStore.Daemon;
 /// policy gives lower latency. See ADR 18.</remarks>
 internal sealed partial class ProcessTuning : IProcessTuning
 {
-    /// <summary>The machine counts as busy if it has fewer idle cores than this.</summary>
-    private const double Busy = 0.5;
+    /// <summary>The average number of active clients at or above which batching saves CPU time.</summary>
+    private const double Many = 4;
 
-    /// <summary>A busy machine counts as no longer busy once it has this many idle cores. Using different thresholds for entering and leaving the busy state
-    /// prevents flapping.</summary>
-    private const double Relaxed = 0.8;
-
-    /// <summary>The average number of pending requests at or above which batching saves CPU time.</summary>
-    private const double Many = 1.5;
-
-    /// <summary>SCHED_BATCH no longer saves CPU time if the average number of pending requests falls below this value.</summary>
-    private const double Few = 0.5;
+    /// <summary>The default policy returns below this average. The gap to <see cref="Many"/> prevents flapping.</summary>
+    private const double Few = 2;
 
     private const int OtherPolicy = 0;
     private const int BatchPolicy = 3;
@@ -32,7 +25,7 @@ internal sealed partial class ProcessTuning : IProcessTuning
     // Do not override a scheduling policy that the operator has set.
     private readonly bool _mayChoose = OperatingSystem.IsLinux() && Directory.Exists(OwnThreads) && GetPolicy(0) == OtherPolicy;
 
-    private double _requests;
+    private double _clients;
 
     /// <summary>True while the load is high enough to benefit from SCHED_BATCH.</summary>
     public bool IsBatch { get; private set; }
@@ -40,10 +33,10 @@ internal sealed partial class ProcessTuning : IProcessTuning
     // Free the old copy of the store now, because there may not be enough memory for both the old and the new copy.
     public void CollectGarbage() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
 
-    public void OnLoadSampled(double idleCores, int requests)
+    public void OnLoadSampled(int activeClients)
     {
-        _requests += (requests - _requests) / 4;
-        bool isBatch = IsBatch ? idleCores < Relaxed && _requests >= Few : idleCores < Busy && _requests >= Many;
+        _clients += (activeClients - _clients) / 4;
+        bool isBatch = _clients >= (IsBatch ? Few : Many);
         if (isBatch == IsBatch)
         {
             return;

@@ -114,7 +114,6 @@ internal static partial class Program
         if (!server.Stopping.IsCancellationRequested)
         {
             Notify("READY=1", log);
-            StartupPages.Release();
         }
     }
 

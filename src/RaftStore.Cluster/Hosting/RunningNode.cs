@@ -172,7 +172,6 @@ internal sealed class RunningNode : IDisposable
             Zone = settings.Zone,
             LeaderPriority = settings.LeaderPriority,
             Observer = observer,
-            MaxCommitDelayMs = settings.MaxCommitDelayMs,
             SnapshotLogBytes = settings.SnapshotLogBytes,
             MaxInputBytes = budget.QueuedBytes,
             MemoryQuotaBytes = budget.QuotaBytes,

@@ -134,10 +134,6 @@ internal sealed record ServerSettings(FlagSet Flags)
     public bool IsInsecure { get; init; } = Flags.Switch("insecure",
         "Allows addresses other than loopback: for --listen without --tls-cert, for --peer-listen without --peer-tls-cert.");
 
-    public int MaxCommitDelayMs { get; } = Flags.Duration("max-commit-delay", 40, 0, 50,
-        "While the machine has no idle CPU and many writes are concurrent, a write may wait this long on this node for a larger batch. That saves CPU time. "
-        + "With 0ms, writes never wait.");
-
     public int HeartbeatMs { get; init; } = Flags.Duration("heartbeat-interval", 100, 10, Minute,
         "The time between a leader's heartbeats: at most a third of --election-timeout-min.");
 

@@ -53,10 +53,6 @@ public static class KvCommand
             .Select(part => part is > 32 and < 127 and not (byte)'%' ? $"{(char)part}" : $"%{Convert.ToHexString([part])}"));
     }
 
-    /// <summary>True if a valid command renews leases, so that any delay risks their expiry.</summary>
-    public static bool IsRenewal(ReadOnlySpan<byte> command) => CommandRegistry.Find(command) is var kind && kind is CommandKind<AuthorizedCommand>
-        ? IsRenewal(command[AuthorizedCommand.HeaderBytes..]) : kind is CommandKind<RenewLeasesCommand>;
-
     /// <summary>True if the command can make the store larger.</summary>
     public static bool MayGrow(ReadOnlySpan<byte> command) => CommandRegistry.Find(command)?.MayGrow(command) == true;
 

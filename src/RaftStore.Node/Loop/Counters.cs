@@ -23,8 +23,6 @@ internal sealed class Counters
 
     public long ForwardedWritesRetried { get; set; }
 
-    public long DelayedWrites { get; set; }
-
     public long LeaderFailures { get; set; }
 
     public long ForwardedWritesServed { get; set; }
@@ -73,7 +71,6 @@ internal sealed class Counters
         ForwardedWrites,
         ForwardedWritesServed,
         ForwardedWritesRetried,
-        DelayedWrites,
         RefusedWrites,
         TimedOutWrites,
         FailedWrites,

@@ -29,7 +29,6 @@ internal sealed class InputQueue(NodeOptions options)
     private bool _isStopped;
     private bool _isLoopWaiting;
     private bool _readsWakeLoop = true;
-    private long _remainingSize;
 
     /// <summary>True once the queue refuses new reads and writes.</summary>
     public bool IsClosed => Volatile.Read(ref _isClosed);
@@ -65,8 +64,7 @@ internal sealed class InputQueue(NodeOptions options)
             RefusalReason reason = Admit(1, write.HeldBytes);
             if (reason == RefusalReason.None)
             {
-                _remainingSize -= _remainingSize > 0 ? WriteWaiter.BatchSizeOf(write.Command.Span) : 0;
-                Add(write, wakesLoop: _remainingSize <= 0);
+                Add(write);
             }
 
             return reason;
@@ -100,12 +98,7 @@ internal sealed class InputQueue(NodeOptions options)
             }
 
             _frameBytes += frameBytes;
-            for (int i = 0; i < request.Commands.Count && _remainingSize > 0; i++)
-            {
-                _remainingSize -= WriteWaiter.BatchSizeOf(request.Commands[i].Command.Span);
-            }
-
-            Add(new ForwardedWritesInput(request, Admit(request.Commands.Count, request.CommandBytes)), wakesLoop: _remainingSize <= 0);
+            Add(new ForwardedWritesInput(request, Admit(request.Commands.Count, request.CommandBytes)));
             return true;
         }
     }
@@ -177,13 +170,12 @@ internal sealed class InputQueue(NodeOptions options)
     /// <summary>Waits until there is input, the queue is stopped, or the time is up. Event loop only.</summary>
     /// <param name="forReads">True if a new read request should also end the wait. Pass false while a ReadIndex request is pending, because new reads must wait
     /// for that request anyway.</param>
-    /// <param name="remainingSize">New writes end the wait only once they reach this size; see <see cref="WriteWaiter.BatchSizeOf"/>.</param>
     /// <returns>True if there is input.</returns>
-    public bool Wait(int timeoutMs, bool forReads = true, int remainingSize = 0)
+    public bool Wait(int timeoutMs, bool forReads = true)
     {
         lock (_gate)
         {
-            (_readsWakeLoop, _remainingSize) = (forReads, remainingSize);
+            _readsWakeLoop = forReads;
             if (_filled == 0 && !_isStopped && timeoutMs != 0)
             {
                 _isLoopWaiting = true;

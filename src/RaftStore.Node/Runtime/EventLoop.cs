@@ -39,12 +39,6 @@ internal sealed class EventLoop
     /// <summary>True if entries are waiting to be applied, so the next iteration must start at once.</summary>
     public bool HasWork => _components.Applier.HasWork;
 
-    /// <inheritdoc cref="Writes.CommitDelay.IsCpuSaturated"/>
-    public bool IsCpuSaturated
-    {
-        set => _components.CommitDelay.IsCpuSaturated = value;
-    }
-
     /// <summary>Selects the threads on which callers' continuations run.</summary>
     public ContinuationMode ContinuationMode
     {
@@ -60,12 +54,7 @@ internal sealed class EventLoop
     public JobProposer CreateProposer() => _components.CreateProposer();
 
     /// <inheritdoc cref="Replica.WaitForInput"/>
-    public bool WaitForInput(int timeoutMs, NodeClock? clock)
-    {
-        int remainingSize = _components.CommitDelay.RemainingBatchSize(_context.NowMs);
-        long waitMs = remainingSize == 0 ? timeoutMs : Math.Clamp(_components.CommitDelay.DueMs - (clock?.NowMs ?? _context.NowMs), 0, timeoutMs);
-        return _context.Inputs.Wait((int)waitMs, forReads: !_components.Reads.IsReadIndexPending, remainingSize);
-    }
+    public bool WaitForInput(int timeoutMs) => _context.Inputs.Wait(timeoutMs, forReads: !_components.Reads.IsReadIndexPending);
 
     /// <inheritdoc cref="Replica.RunOnce"/>
     public bool Run(long nowMs, NodeClock? clock)

@@ -81,8 +81,6 @@ internal sealed class LoopComponents
 
     public ReadPath Reads => _reads;
 
-    public CommitDelay CommitDelay => _writes.Delay;
-
     public Applier Applier { get; }
 
     public ReadyHandler Ready { get; }

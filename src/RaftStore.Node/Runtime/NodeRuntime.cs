@@ -1,7 +1,7 @@
-using System.Diagnostics;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Threads;
+using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Runtime;
 
@@ -21,6 +21,9 @@ public sealed class NodeRuntime : IDisposable
     /// <summary>If no write completes for this long, <see cref="Stop"/> assumes that the disk is hung. A sync takes milliseconds, or a second or two on a bad
     /// disk.</summary>
     private const int DiskHangMs = 5000;
+
+    /// <summary>How often the number of active clients is reported to <see cref="IProcessTuning"/>.</summary>
+    private const int LoadSampleMs = 250;
 
     [ThreadStatic]
     private static bool _isEventLoopThread;
@@ -43,7 +46,7 @@ public sealed class NodeRuntime : IDisposable
     private volatile int _logStallMs;
     private volatile bool _isStopping;
     private volatile bool _isLoopOver;
-    private IdleCoreSampler? _cores;
+    private long _nextLoadSampleMs;
     private bool _isStarted;
 
     /// <summary>Creates the threads without starting them.</summary>
@@ -91,16 +94,12 @@ public sealed class NodeRuntime : IDisposable
     public void Start()
     {
         _isStarted = true;
-        _cores = new IdleCoreSampler(_policy, CountRequests, _tuning);
+        _replica.ContinuationMode = ContinuationMode.SomeInline;
         _firstThread.Start();
         _secondThread.Start();
         _snapshotThread.Start();
         _logFetchThread.Start();
     }
-
-    /// <summary>Estimates the number of pending requests. Stale reads are never queued, so they cannot be counted directly. The estimate is therefore at least
-    /// one pending request for every four active clients.</summary>
-    private int CountRequests() => Math.Max(_replica.Waiters, _clients.Take() / 4);
 
     /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>
     /// <returns>False if the disk is hung, in which case some entries are not synced and a background thread is still blocked on the disk.</returns>
@@ -123,7 +122,6 @@ public sealed class NodeRuntime : IDisposable
         _isStopping = true;
         _replica.EndWaiting();
         bool haveEnded = Array.TrueForAll([_firstThread, _secondThread, _snapshotThread, _logFetchThread], JoinUnlessDiskHangs);
-        _cores!.Dispose();
         _isStarted = false;
         return haveEnded;
     }
@@ -192,17 +190,14 @@ public sealed class NodeRuntime : IDisposable
     {
         while (!_isStopping && !IsFatal)
         {
-            long startedTicks = Stopwatch.GetTimestamp();
-            _replica.ContinuationMode = _policy.ContinuationMode;
-            _replica.IsCpuSaturated = _cores!.IsSaturated;
             _replica.RunOnce(_clock.NowMs, _clock);
-            _policy.Worked((long)Stopwatch.GetElapsedTime(startedTicks).TotalMicroseconds);
             if (_log.HasWork && !WriteOrDelegate())
             {
                 return false;
             }
 
-            _replica.WaitForInput(_replica.HasWork ? 0 : LoopWaitMs, _clock);
+            SampleLoad();
+            _replica.WaitForInput(_replica.HasWork ? 0 : LoopWaitMs);
         }
 
         if (!IsFatal)
@@ -218,6 +213,15 @@ public sealed class NodeRuntime : IDisposable
 
         _roles.End();
         return true;
+    }
+
+    private void SampleLoad()
+    {
+        if (_tuning is not null && Environment.TickCount64 >= _nextLoadSampleMs)
+        {
+            _nextLoadSampleMs = Environment.TickCount64 + LoadSampleMs;
+            _tuning.OnLoadSampled(_clients.Take());
+        }
     }
 
     /// <returns>False if the other thread now runs the event loop.</returns>

@@ -230,10 +230,8 @@ public sealed class Replica
     /// <summary>Refuses new requests from now on. Pending requests still complete.</summary>
     public void BeginShutdown() => _inputs.Close();
 
-    /// <summary>Waits until there is input or the time is up. The wait ends earlier if delayed writes are due. Event loop only.</summary>
-    /// <param name="timeoutMs">The longest wait, in milliseconds.</param>
-    /// <param name="clock">The node's clock; null if no time has passed since the last iteration.</param>
-    public bool WaitForInput(int timeoutMs, NodeClock? clock = null) => _loop.WaitForInput(timeoutMs, clock);
+    /// <summary>Waits until there is input or the time is up. Event loop only.</summary>
+    public bool WaitForInput(int timeoutMs) => _loop.WaitForInput(timeoutMs);
 
     /// <summary>True if entries are waiting to be applied, so the next iteration should not wait for input. Event loop only.</summary>
     public bool HasWork => _loop.HasWork;
@@ -253,12 +251,6 @@ public sealed class Replica
     internal ContinuationMode ContinuationMode
     {
         set => _loop.ContinuationMode = value;
-    }
-
-    /// <summary>While true, concurrent writes may wait for a larger batch. Event loop only.</summary>
-    internal bool IsCpuSaturated
-    {
-        set => _loop.IsCpuSaturated = value;
     }
 
     /// <summary>The state machine, exposed for simulations that model the time spent applying entries.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Node.Threads;
 
-/// <summary>Counts recently active client connections, so that <see cref="IProcessTuning"/> also sees the load from stale reads. Thread-safe.</summary>
+/// <summary>Counts recently active client connections, as a measure of load for <see cref="IProcessTuning"/>. Thread-safe.</summary>
 public sealed class ActiveClientCounter
 {
     private int _period = 1;

@@ -12,9 +12,6 @@ internal enum ContinuationMode
     /// <summary>Continuations run on the thread pool, unless the caller asks for the event loop's thread. The loop spends at most
     /// <see cref="CompletionBatch.MaxInlineMs"/> on continuations after each iteration.</summary>
     SomeInline,
-
-    /// <summary>All continuations run on the thread pool.</summary>
-    NoneInline,
 }
 
 /// <summary>Collects the requests that an iteration has completed, and then runs their continuations, inline or on the thread pool. One work item serves many
@@ -50,7 +47,7 @@ internal sealed class CompletionBatch
     {
         ResultCount++;
         completion.Result = result;
-        if (Mode == ContinuationMode.AllInline || (Mode == ContinuationMode.SomeInline && completion.ResumeOn == ContinuationThread.EventLoop))
+        if (Mode == ContinuationMode.AllInline || completion.ResumeOn == ContinuationThread.EventLoop)
         {
             _inline.Add(completion);
         }

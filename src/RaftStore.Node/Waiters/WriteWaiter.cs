@@ -59,9 +59,6 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
 
     public bool IsLocal => Origin.IsNone;
 
-    /// <summary>How much a command adds to a delayed batch: one, and one more for each 16 KiB. A lease renewal fills any batch, so it never waits.</summary>
-    public static long BatchSizeOf(ReadOnlySpan<byte> command) => KvCommand.IsRenewal(command) ? int.MaxValue : 1 + (command.Length >> 14);
-
     protected override void Recycle()
     {
         Command = default;

@@ -25,14 +25,12 @@ internal sealed class WritePath : LoopComponent
     private ReadOnlyMemory<byte>[] _payloads = new ReadOnlyMemory<byte>[64];
     private EntryOrigin[] _origins = new EntryOrigin[64];
     private long _appliedTerm;
-    private bool _isDelaying;
 
     public WritePath(LoopContext context, LogState log, LeaderlessTimer leaderless, PeerRpc rpc, WaiterPool<WriteWaiter> pool, Func<long> microseconds)
     {
         _context = context;
         _admission = new WriteAdmission(context, log);
         _leaderless = leaderless;
-        Delay = new CommitDelay(context.Options.MaxCommitDelayMs);
         _responder = new ForwardResponder(context);
         _forwardHandler = new ForwardHandler(context, pool, _responder, AddForwarded);
         _tracer = new WriteTracer(context, rpc);
@@ -40,8 +38,6 @@ internal sealed class WritePath : LoopComponent
         _commitTimer = context.Options.Observer is { } observer ? new CommitTimer(context.Core, observer, microseconds) : null;
         _proposed = new ProposedWrites(context, Retry, Finish);
     }
-
-    public CommitDelay Delay { get; }
 
     /// <summary>Unfinished writes, whether waiting, in the log, or forwarded to the leader.</summary>
     public int Count => _waiting.Count + _proposed.Count + _forwarder.Count;
@@ -94,7 +90,7 @@ internal sealed class WritePath : LoopComponent
         _forwardHandler.Handle(input);
     }
 
-    /// <summary>Proposes or forwards all waiting writes at once, unless they wait for a larger batch.</summary>
+    /// <summary>Proposes or forwards all waiting writes at once.</summary>
     public override void Submit()
     {
         _commitTimer?.ReportCommitted();
@@ -102,19 +98,12 @@ internal sealed class WritePath : LoopComponent
         if (_context.IsLeader)
         {
             _forwardHandler.Lead(_context.Core.Term);
-            if (Delay.TryClose(_context.NowMs, _waiting.Count))
-            {
-                Propose();
-            }
-
+            Propose();
             return;
         }
 
         RefuseForwarded();
-        if (Delay.TryClose(_context.NowMs, _waiting.Count))
-        {
-            _forwarder.Submit();
-        }
+        _forwarder.Submit();
     }
 
     /// <summary>Handles a write that timed out; the timer wheel has already removed the write.</summary>
@@ -187,12 +176,7 @@ internal sealed class WritePath : LoopComponent
     public override void Applied() => _forwarder.FinishApplied();
 
     /// <summary>Sends other members the responses from this iteration.</summary>
-    public override void EndIteration()
-    {
-        _responder.Flush();
-        Delay.Sample(_context.NowMs, _waiting.Count, Count - _waiting.Count);
-        _isDelaying = Delay.RemainingBatchSize(_context.NowMs) > 1;
-    }
+    public override void EndIteration() => _responder.Flush();
 
     public override void Stop()
     {
@@ -304,10 +288,6 @@ internal sealed class WritePath : LoopComponent
     {
         _context.Deadlines.Add(write);
         _waiting.Add(write);
-
-        // The loop sleeps while a batch fills, so the write may already have waited in the input queue.
-        _context.Counters.DelayedWrites += _isDelaying ? 1 : 0;
-        Delay.Add(write.Command.Span, write.DeadlineMs);
     }
 
     private void Refuse(WriteWaiter write, RefusalReason reason)

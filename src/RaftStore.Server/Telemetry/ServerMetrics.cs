@@ -93,8 +93,6 @@ internal sealed class ServerMetrics(
             () => node.Counters.AppendsDropped);
         Member("raftstore_reads_confirmed_total", "Linearizable reads confirmed.", () => node.Counters.ConfirmedReads);
         Member("raftstore_read_rounds_total", "ReadIndex rounds. One round serves every read that waits.", () => node.Counters.ReadRounds);
-        Member("raftstore_writes_delayed_total", "Writes that arrived while this node was waiting for a larger batch (--max-commit-delay).",
-            () => node.Counters.DelayedWrites);
         Member("raftstore_writes_forwarded_total", "Writes forwarded to the leader.", () => node.Counters.ForwardedWrites);
         Member("raftstore_writes_retried_total", "Forwarded writes retried because the log showed that their leader never committed them.",
             () => node.Counters.ForwardedWritesRetried);

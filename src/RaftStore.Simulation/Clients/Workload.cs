@@ -17,8 +17,6 @@ internal sealed class Workload
     private const int Watchers = 3;
     private const int ClientsPerMachine = 2;
     private const int GreedyConnections = 10;
-    private const int BurstClients = 40;
-    private const long BurstEveryUs = 200_000;
     private static readonly string[] Keys = [.. Enumerable.Range(0, MaxKeys).Select(number => string.Create(CultureInfo.InvariantCulture, $"key{number}"))];
     private const long MaxThinkUs = 60_000;
 
@@ -69,7 +67,7 @@ internal sealed class Workload
     {
         // If a request rate is set, use extra clients, so that the rate holds even while some clients wait for an unresponsive machine.
         int perMachine = _world.Profile.OperationsPerSecond == 0 ? ClientsPerMachine : 30 * ClientsPerMachine;
-        int clients = _world.Profile.DelaysCommits ? BurstClients : _world.InitialMembers.Voters.Length * perMachine;
+        int clients = _world.InitialMembers.Voters.Length * perMachine;
         for (int i = 0; i < clients; i++)
         {
             _clients.Add(new SimulatedClient(_world, this, i, FormattableString.Invariant($"client {i}")));
@@ -154,11 +152,6 @@ internal sealed class Workload
     /// not delay the next request.</param>
     public long DrawDueUs(long dueUs)
     {
-        if (_world.Profile.DelaysCommits)
-        {
-            return (((_world.Events.NowUs / BurstEveryUs) + 1) * BurstEveryUs) + _random.Between(0, BurstEveryUs / 100);
-        }
-
         int perSecond = _world.Profile.OperationsPerSecond;
         return perSecond == 0 || _world.IsHealed
             ? _world.Events.NowUs + _random.Between(0, MaxThinkUs)

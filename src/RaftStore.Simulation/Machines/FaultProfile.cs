@@ -82,9 +82,6 @@ public sealed record FaultProfile
     /// <summary>The lowest concurrency limit of fair queuing, in seats; 0 for a run without fair queuing and without a greedy client.</summary>
     public int MinSeats { get; init; }
 
-    /// <summary>Whether the machines have no idle CPU and many clients send in bursts, so that writes wait for larger batches.</summary>
-    public bool DelaysCommits { get; init; }
-
     /// <summary>The fault profile of a seed.</summary>
     public static FaultProfile Draw(ulong seed)
     {
@@ -121,7 +118,6 @@ public sealed record FaultProfile
         return profile with
         {
             // These remainders leave the runs of the seeds in regression tests unchanged.
-            DelaysCommits = seed % 28 is 17 or 23,
             MinSeats = seed % 28 is 3 or 21 or 23 or 25 ? 1 << new RandomStream(seed, "fault profile of queues").Below(4) : 0,
             Zones = zones.OneIn(3) ? (int)zones.Between(2, 4) : 0,
             KeptLogBytes = logs.OneIn(2) ? 0 : logs.Between(4 << 10, 128 << 10),

@@ -288,9 +288,8 @@ internal sealed class SimulatedMachine : IPeerTransport
             SnapshotChunkBytes = 4 << 10,
             LogReserveBytes = 32 << 10,
             LeaderPriority = LeaderPriority ?? DrawPriority(),
-            MaxCommitDelayMs = 50,
         };
-        Replica = new Replica(options, recovered.Start, this) { IsCpuSaturated = _world.Profile.DelaysCommits };
+        Replica = new Replica(options, recovered.Start, this);
         Admission = _world.Profile.MinSeats > 0 ? new SimulatedAdmission(_world, this) : null;
     }
 

@@ -94,6 +94,6 @@ public sealed class HookTests
 
         public void CollectGarbage() => Collections++;
 
-        public void OnLoadSampled(double idleCores, int requests) => FirstSample.TrySetResult(requests);
+        public void OnLoadSampled(int activeClients) => FirstSample.TrySetResult(activeClients);
     }
 }

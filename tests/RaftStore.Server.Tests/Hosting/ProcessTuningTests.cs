@@ -10,24 +10,20 @@ public sealed class ProcessTuningTests
 {
     private const string Name = "Thread scheduling";
 
-    private const double NoCore = 0;
-    private const double OneCore = 1;
-
     private const int OtherPolicy = 0;
     private const int BatchPolicy = 3;
 
     [Theory]
-    [InlineData(NoCore, 64, true)]
-    [InlineData(NoCore, 1, false)]
-    [InlineData(OneCore, 64, false)]
-    public void IsBatch_OnlyWithManyRequestsAndNoIdleCore(double idleCores, int requests, bool expected)
+    [InlineData(64, true)]
+    [InlineData(1, false)]
+    public void IsBatch_OnlyWithManyClients(int clients, bool expected)
     {
         ProcessTuning tuning = new();
-        Sample(tuning, idleCores, requests);
+        Sample(tuning, clients);
         Assert.Equal(expected, tuning.IsBatch);
 
         // The test's own threads get theirs back.
-        Sample(tuning, OneCore, 0);
+        Sample(tuning, 0);
         Assert.False(tuning.IsBatch);
     }
 
@@ -35,12 +31,12 @@ public sealed class ProcessTuningTests
     public void IsBatch_ALittleLessLoad_Stays()
     {
         ProcessTuning tuning = new();
-        Sample(tuning, NoCore, 64);
+        Sample(tuning, 64);
 
-        Sample(tuning, 0.4, 3);
+        Sample(tuning, 3);
 
         Assert.True(tuning.IsBatch);
-        Sample(tuning, OneCore, 0);
+        Sample(tuning, 0);
     }
 
     // The tests may have been started with a policy of their own, and that one must stay.
@@ -55,9 +51,9 @@ public sealed class ProcessTuningTests
         int before = Policy();
         ProcessTuning tuning = new();
 
-        Sample(tuning, NoCore, 64);
+        Sample(tuning, 64);
         int underLoad = Policy();
-        Sample(tuning, OneCore, 0);
+        Sample(tuning, 0);
 
         Assert.Equal(before == OtherPolicy ? BatchPolicy : before, underLoad);
         Assert.Equal(before, Policy());
@@ -67,11 +63,11 @@ public sealed class ProcessTuningTests
     private static int Policy()
         => int.Parse(File.ReadAllText("/proc/thread-self/stat").Split(')')[^1].Split(' ')[39], CultureInfo.InvariantCulture);
 
-    private static void Sample(ProcessTuning tuning, double idleCores, int requests)
+    private static void Sample(ProcessTuning tuning, int clients)
     {
         for (int i = 0; i < 20; i++)
         {
-            tuning.OnLoadSampled(idleCores, requests);
+            tuning.OnLoadSampled(clients);
         }
     }
 }
