@@ -151,6 +151,7 @@ public static class CoveragePoints
         "process killed",
         "process paused",
         "event loop checked its inputs while applying",
+        "event loop slept through a tick",
         "read served at its minimum revision",
         "repeated write returned its first result",
         "slow leader started a transfer",

@@ -99,6 +99,7 @@ internal sealed class FaultInjector : IDisposable
         if (_clock.Factor != plan.TickFactor)
         {
             _clock.Factor = plan.TickFactor;
+            _runtime?.Wake();
         }
 
         if (_runtime is not null)

@@ -15,6 +15,12 @@ internal sealed class MemoryMonitor : IDisposable
 {
     private const int IntervalMs = 50;
 
+    /// <summary>The interval while memory use stands still. It is short enough to notice the start of a burst.</summary>
+    private const int IdleIntervalMs = 250;
+
+    /// <summary>Memory use stands still if it changes by less than this between two checks.</summary>
+    private const long IdleBytes = 256 << 10;
+
     /// <summary>The minimum time between forced garbage collections, as a multiple of the last collection's duration.</summary>
     private const int PauseFactor = 10;
 
@@ -26,6 +32,7 @@ internal sealed class MemoryMonitor : IDisposable
     private bool _isLow;
     private long _warnedQuotaBytes;
     private long _nextCollectionMs;
+    private long _checkedBytes;
 
     // Two sizes measured after the last forced garbage collection: the resident memory outside the store, and the live heap.
     private long _collectedBytes;
@@ -64,6 +71,11 @@ internal sealed class MemoryMonitor : IDisposable
             _replica.ReportMemory(_isLow);
             Log(storeBytes + _liveHeapBytes);
         }
+
+        // The first check may run before the constructor has stored the thread.
+        long bytes = storeBytes + GC.GetTotalAllocatedBytes();
+        _thread?.IntervalMs = _isLow || Math.Abs(bytes - _checkedBytes) >= IdleBytes ? IntervalMs : IdleIntervalMs;
+        _checkedBytes = bytes;
     }
 
     /// <summary>Warns once for each quota that a read replica cannot hold. A voter lowers the quota instead.</summary>

@@ -62,6 +62,8 @@ internal sealed class StateRepair : LoopComponent
 
     private bool IsFetching => _status.Stage is RepairStage.Waiting or RepairStage.Receiving;
 
+    public override long DueMs => _context.Divergence is null ? Never : NextTick;
+
     /// <summary>Starts a repair at an operator's request, unless a repair is already in progress.</summary>
     /// <param name="trusts">True to accept this node's state as it is, instead of copying the leader's.</param>
     /// <returns><see cref="AdminResult.Repairing"/>, or the reason why the repair cannot start. If no leader is known, the result is

@@ -18,6 +18,8 @@ internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, A
     private long _seenIndex = -1;
     private long _seenMs;
 
+    public override long DueMs => applier.Last.Index != _seenIndex ? NextTick : NextEntryMs();
+
     public override void Submit()
     {
         if (applier.Last.Index != _seenIndex)
@@ -25,25 +27,26 @@ internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, A
             // Any applied entry compacts expired history, so postpone the next empty entry.
             _seenIndex = applier.Last.Index;
             _seenMs = context.NowMs;
-            return;
         }
+        else if (context.NowMs >= NextEntryMs())
+        {
+            proposer.TryProposeEmpty(freesSpace: applier.Store!.CompactionBlocker == CompactionBlocker.Entries);
+        }
+    }
 
+    private long NextEntryMs()
+    {
         if (!context.IsLeader || context.Core.UnappliedBytes > 0 || applier.Store is not { } store)
         {
-            return;
+            return Never;
         }
 
-        CompactionBlocker wait = store.CompactionBlocker;
-        long intervalMs = wait switch
+        return store.CompactionBlocker switch
         {
-            CompactionBlocker.Nothing => long.MaxValue,
-            CompactionBlocker.Time => Math.Max(TimeIntervalMs, store.HistoryAgeLeftMs),
-            CompactionBlocker.Entries => DropIntervalMs,
-            _ => throw new NotSupportedException($"Unknown wait {wait}."),
+            CompactionBlocker.Nothing => Never,
+            CompactionBlocker.Time => _seenMs + Math.Clamp(store.HistoryAgeLeftMs, TimeIntervalMs, Never - _seenMs),
+            CompactionBlocker.Entries => _seenMs + DropIntervalMs,
+            var wait => throw new NotSupportedException($"Unknown wait {wait}."),
         };
-        if (context.NowMs - _seenMs >= intervalMs)
-        {
-            proposer.TryProposeEmpty(freesSpace: wait == CompactionBlocker.Entries);
-        }
     }
 }

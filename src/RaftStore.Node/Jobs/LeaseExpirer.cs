@@ -21,6 +21,20 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     private long _seenIndex = -1;
     private long _seenMs;
 
+    public override long DueMs
+    {
+        get
+        {
+            if (applier.Last.Index != _seenIndex)
+            {
+                return NextTick;
+            }
+
+            return proposer.IsFree && applier.Store is { } store
+                ? _seenMs + Math.Min(store.ExpiryMs(context.Core.Term) - applier.ClusterTimeMs, store.HasLeases ? TimeIntervalMs : Never - _seenMs) : Never;
+        }
+    }
+
     public override void Submit()
     {
         if (applier.Last.Index != _seenIndex)

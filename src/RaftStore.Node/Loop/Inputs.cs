@@ -32,5 +32,8 @@ internal sealed record RulesVersionsInput(TaskCompletionSource<IReadOnlyDictiona
 /// <summary>A local request for a membership change, a leadership transfer or a repair.</summary>
 internal sealed record AdminInput(AdminAction Action, TaskCompletionSource<AdminOutcome> Completion, long DeadlineMs);
 
+/// <summary>Only ends the event loop's sleep.</summary>
+internal sealed record WakeInput;
+
 /// <summary>The process is about to stop.</summary>
 internal sealed record ShutdownInput;

@@ -4,12 +4,19 @@ namespace RaftStore.Node.Loop;
 /// calls the methods in the order below. Each method runs on all components before the next method starts. Event loop only.</summary>
 internal abstract class LoopComponent
 {
+    /// <summary>Values of <see cref="DueMs"/>.</summary>
+    protected const long NextTick = long.MinValue, Never = long.MaxValue;
+
+    /// <summary>When this component next needs an iteration, even without input (ADR 38). A timer that may fire <see cref="Runtime.EventLoop.MaxSleepMs"/> late
+    /// need not be reported.</summary>
+    public virtual long DueMs => Never;
+
     /// <summary>Registers the component's input handlers. Called once.</summary>
     public virtual void Register(InputRouter inputs)
     {
     }
 
-    /// <summary>Called when at least 10 ms have passed since the last call.</summary>
+    /// <summary>Called when at least 10 ms have passed since the last call. An idle loop makes up for these calls when it wakes.</summary>
     public virtual void Tick()
     {
     }

@@ -33,6 +33,8 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
         return true;
     }
 
+    public override long DueMs => _pending.Count == 0 ? Never : _pending.Min(call => call.DeadlineMs);
+
     /// <summary>Stops waiting for a response.</summary>
     public void Cancel(PeerRpcRequest request) => _pending.RemoveAll(call => call.Request.Id == request.Id);
 

@@ -15,6 +15,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
     private readonly List<AdminTask> _tasks = [];
     private readonly long _termAtStart = context.Core.Term;
 
+    public override long DueMs => _tasks.Count > 0 ? NextTick : Never;
+
     public override void Register(InputRouter inputs) => inputs.Add<AdminRequest>(Handle);
 
     /// <summary>True if this node is responsible for the action now.</summary>

@@ -15,6 +15,8 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
 
     private readonly List<PendingAdminRequest> _requests = [];
 
+    public override long DueMs => _requests.Count > 0 ? NextTick : Never;
+
     public override void Register(InputRouter inputs)
     {
         inputs.Add<AdminInput>(Handle);

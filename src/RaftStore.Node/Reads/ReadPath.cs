@@ -41,6 +41,8 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         }
     }
 
+    public override long DueMs => IsReadIndexPending || _waiting.Count > 0 || context.Inputs.IsClosed ? NextTick : Never;
+
     public override void Register(InputRouter inputs) => inputs.Add<ReadWaiter>(Handle);
 
     private void Handle(ReadWaiter read)

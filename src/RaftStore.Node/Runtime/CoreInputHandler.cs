@@ -12,6 +12,8 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
     /// must keep accepting entries, or it could stall forever.</summary>
     private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
 
+    public override long DueMs => _core.UnappliedBytes > 0 ? NextTick : _core.DueMs;
+
     public override void Register(InputRouter inputs)
     {
         inputs.Add<AppendEntries>(Handle);
@@ -22,6 +24,7 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
         inputs.Add<LogFetchResponse>(_core.LogFetched);
         inputs.Add<InstallSnapshotResponse>(_core.Step);
         inputs.Add<ShutdownInput>(_ => _core.Drain());
+        inputs.Add<WakeInput>(_ => { });
         inputs.Add<MemoryPressureInput>(report => context.IsLowOnMemory = report.IsLow);
     }
 

@@ -8,6 +8,9 @@ namespace RaftStore.Node.Runtime;
 /// few milliseconds. The <see cref="LoopComponents"/> make all decisions. Not thread-safe, unless marked otherwise.</summary>
 internal sealed class EventLoop
 {
+    /// <summary>The longest sleep of an idle loop. It bounds the delay of the timers that no component reports.</summary>
+    public const int MaxSleepMs = 250;
+
     /// <summary>The tick interval. Ticks need not be more frequent, because the core's shortest timer is the heartbeat interval.</summary>
     private const int TickMs = 10;
 
@@ -16,6 +19,7 @@ internal sealed class EventLoop
     private readonly LoopComponent[] _ordered;
     private readonly InputRouter _router;
     private long _nextTickMs;
+    private long _wakeMs = long.MinValue;
 
     public EventLoop(LoopContext context, LoopComponents components)
     {
@@ -53,12 +57,27 @@ internal sealed class EventLoop
     /// <inheritdoc cref="LoopComponents.CreateProposer"/>
     public JobProposer CreateProposer() => _components.CreateProposer();
 
+    /// <inheritdoc cref="Replica.PlanSleep"/>
+    public long PlanSleep()
+    {
+        long dueMs = _context.NowMs + MaxSleepMs;
+        for (int i = 0; i < _ordered.Length && dueMs > _nextTickMs; i++)
+        {
+            dueMs = Math.Clamp(_ordered[i].DueMs, _nextTickMs, dueMs);
+        }
+
+        // Timers fire only at ticks, so round up to one.
+        _wakeMs = _nextTickMs + ((dueMs - _nextTickMs + TickMs - 1) / TickMs * TickMs);
+        return _wakeMs;
+    }
+
     /// <inheritdoc cref="Replica.WaitForInput"/>
     public bool WaitForInput(int timeoutMs) => _context.Inputs.Wait(timeoutMs, forReads: !_components.Reads.IsReadIndexPending);
 
     /// <inheritdoc cref="Replica.RunOnce"/>
     public bool Run(long nowMs, NodeClock? clock)
     {
+        CatchUp(nowMs);
         _context.NowMs = Math.Max(_context.NowMs, nowMs);
         bool worked = TakeInputs();
         _context.NowMs = Math.Max(_context.NowMs, clock?.NowMs ?? nowMs);
@@ -109,6 +128,19 @@ internal sealed class EventLoop
         }
 
         return inputs.Length > 0;
+    }
+
+    /// <summary>Runs the ticks of a planned sleep, so that the inputs meet a current clock. Time beyond the plan is a stall. After a stall, the inputs come
+    /// first: a waiting heartbeat must prevent an election.</summary>
+    private void CatchUp(long nowMs)
+    {
+        while (_nextTickMs <= nowMs && _nextTickMs < _wakeMs)
+        {
+            _context.NowMs = _nextTickMs;
+            Tick();
+        }
+
+        _wakeMs = long.MinValue;
     }
 
     private void Tick()

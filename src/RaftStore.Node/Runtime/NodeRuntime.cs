@@ -9,13 +9,10 @@ namespace RaftStore.Node.Runtime;
 /// snapshots, and a fourth reads old entries for lagging followers.</summary>
 public sealed class NodeRuntime : IDisposable
 {
-    /// <summary>How often the event loop checks its clock when there is no input.</summary>
-    private const int LoopWaitMs = 10;
-
     /// <summary>How often to check whether delayed log writes may continue, or whether a thread has ended.</summary>
     private const int PollMs = 10;
 
-    /// <summary>Workers are woken when there is work. An idle worker also wakes up after this timeout, in case it missed a signal.</summary>
+    /// <summary>The log's thread is woken when there is work. It also wakes up after this timeout, in case it missed a signal.</summary>
     private const int IdleWaitMs = 1000;
 
     /// <summary>If no write completes for this long, <see cref="Stop"/> assumes that the disk is hung. A sync takes milliseconds, or a second or two on a bad
@@ -100,6 +97,9 @@ public sealed class NodeRuntime : IDisposable
         _snapshotThread.Start();
         _logFetchThread.Start();
     }
+
+    /// <inheritdoc cref="Replica.Wake"/>
+    public void Wake() => _replica.Wake();
 
     /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>
     /// <returns>False if the disk is hung, in which case some entries are not synced and a background thread is still blocked on the disk.</returns>
@@ -197,7 +197,7 @@ public sealed class NodeRuntime : IDisposable
             }
 
             SampleLoad();
-            _replica.WaitForInput(_replica.HasWork ? 0 : LoopWaitMs);
+            _replica.WaitForInput(_replica.HasWork ? 0 : SleepMs());
         }
 
         if (!IsFatal)
@@ -214,6 +214,9 @@ public sealed class NodeRuntime : IDisposable
         _roles.End();
         return true;
     }
+
+    // A clock that an injected fault slows down may recover during the sleep, so only a fast clock changes the sleep's length.
+    private int SleepMs() => (int)Math.Ceiling(Math.Max(0, _replica.PlanSleep() - _clock.NowMs) / Math.Max(1, _clock.Factor));
 
     private void SampleLoad()
     {
@@ -302,7 +305,7 @@ public sealed class NodeRuntime : IDisposable
         {
             if (!worker.RunOnce(_clock.NowMs))
             {
-                worker.WaitForWork(IdleWaitMs);
+                worker.WaitForWork(Timeout.Infinite);
             }
         }
     }
@@ -314,7 +317,7 @@ public sealed class NodeRuntime : IDisposable
         {
             if (!worker.RunOnce())
             {
-                worker.WaitForWork(IdleWaitMs);
+                worker.WaitForWork(Timeout.Infinite);
             }
         }
     }

@@ -228,7 +228,18 @@ public sealed class Replica
     public void Drain() => _inputs.AddEvent(new ShutdownInput());
 
     /// <summary>Refuses new requests from now on. Pending requests still complete.</summary>
-    public void BeginShutdown() => _inputs.Close();
+    public void BeginShutdown()
+    {
+        _inputs.Close();
+        Wake();
+    }
+
+    /// <summary>Ends the event loop's sleep, because something that its plan relied on has changed.</summary>
+    public void Wake() => _inputs.AddEvent(new WakeInput());
+
+    /// <summary>Plans the sleep after an iteration. The next iteration makes up for the ticks that the sleep has skipped (ADR 38). Event loop only.</summary>
+    /// <returns>When the next iteration is due if no input arrives, on the same clock as <see cref="RunOnce"/>.</returns>
+    public long PlanSleep() => _loop.PlanSleep();
 
     /// <summary>Waits until there is input or the time is up. Event loop only.</summary>
     public bool WaitForInput(int timeoutMs) => _loop.WaitForInput(timeoutMs);

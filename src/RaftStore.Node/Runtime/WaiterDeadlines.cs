@@ -10,6 +10,8 @@ internal sealed class WaiterDeadlines(LoopContext context, WritePath writes, Rea
 {
     private readonly List<Waiter> _due = [];
 
+    public override long DueMs => context.Deadlines.FirstDueMs(context.NowMs + EventLoop.MaxSleepMs);
+
     public override void Tick()
     {
         context.Deadlines.Advance(context.NowMs, _due);

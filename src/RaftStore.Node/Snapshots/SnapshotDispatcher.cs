@@ -10,6 +10,8 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
     // The term in which all current transfers began.
     private long _term;
 
+    public override long DueMs => retention.InTransfer.Count > 0 ? NextTick : Never;
+
     public override void Register(InputRouter inputs)
     {
         inputs.Add<RepairSnapshotRequest>(Handle);

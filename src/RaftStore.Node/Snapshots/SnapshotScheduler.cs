@@ -104,6 +104,8 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// a snapshot must not record it.</summary>
     private bool KnowsMembers => !_initialMembers.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _initialMembers);
 
+    public override long DueMs => _dueSinceMs is null && _saving is null ? Never : NextTick;
+
     public override void Register(InputRouter inputs)
     {
         inputs.Add<StateCaptureInput>(capture => _context.Respond(capture.Completion, Capture(ReaderKind.Backup)));

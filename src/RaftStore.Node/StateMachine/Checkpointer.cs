@@ -7,9 +7,14 @@ namespace RaftStore.Node.StateMachine;
 internal sealed class Checkpointer(LoopContext context, Applier applier, LogWriter log) : LoopComponent
 {
     private Checkpoint? _last;
+    private EntryId _seen;
+
+    public override long DueMs => applier.Last == _seen ? Never : NextTick;
 
     public override void Tick()
     {
+        _seen = applier.Last;
+
         // Record no checkpoint for a corrupt state: a correct replay would not match it.
         Checkpoint current = context.Divergence is null && applier.Store is { } store ? new Checkpoint(applier.Last, store.Current.HashValue) : default;
         if (current != _last)

@@ -1,6 +1,6 @@
 namespace RaftStore.Node.Threads;
 
-/// <summary>Runs an action at a fixed interval on a thread of its own.</summary>
+/// <summary>Runs an action repeatedly on a thread of its own.</summary>
 /// <remarks>With a dedicated thread, each call of the action wakes only one thread. A <see cref="Timer"/> would wake several threads per call, and would fire
 /// late while the thread pool is busy.</remarks>
 public sealed class PeriodicThread : IDisposable
@@ -13,16 +13,20 @@ public sealed class PeriodicThread : IDisposable
     /// <param name="action">Must not throw.</param>
     public PeriodicThread(string name, int intervalMs, Action action)
     {
+        IntervalMs = intervalMs;
         new Thread(Run) { Name = name, IsBackground = true }.UnsafeStart();
 
         void Run()
         {
-            for (Thread.Sleep(intervalMs); !_isStopped; Thread.Sleep(intervalMs))
+            for (Thread.Sleep(IntervalMs); !_isStopped; Thread.Sleep(IntervalMs))
             {
                 action();
             }
         }
     }
+
+    /// <summary>The pause before each call, in milliseconds. The action may change it.</summary>
+    public int IntervalMs { get; set; }
 
     /// <summary>Ends the thread. A call that has already begun is not awaited.</summary>
     public void Dispose() => _isStopped = true;

@@ -18,6 +18,8 @@ internal sealed class ThreadRoles(Func<long> nowMs)
     private bool _isLogTaken;
     private bool _isLogOffered;
     private bool _isOver;
+    private bool _hasWritten;
+    private bool _isParked;
     private long _loopWritesSinceMs = NotWriting;
 
     /// <summary>Blocks an idle thread until it is assigned a role.</summary>
@@ -32,7 +34,11 @@ internal sealed class ThreadRoles(Func<long> nowMs)
                     return role;
                 }
 
-                Monitor.Wait(_gate, TakeOverMs);
+                // Only a write can hang. After an interval without one, sleep until the next write begins.
+                _isParked = !_hasWritten && _loopWritesSinceMs == NotWriting;
+                _hasWritten = false;
+                Monitor.Wait(_gate, _isParked ? Timeout.Infinite : TakeOverMs);
+                _isParked = false;
             }
         }
     }
@@ -50,6 +56,12 @@ internal sealed class ThreadRoles(Func<long> nowMs)
 
             _isLogTaken = true;
             _loopWritesSinceMs = nowMs();
+            _hasWritten = true;
+            if (_isParked)
+            {
+                Monitor.Pulse(_gate);
+            }
+
             return true;
         }
     }

@@ -72,6 +72,20 @@ internal sealed class TimerWheel
         Count--;
     }
 
+    /// <summary>Returns a time that is not after the first deadline, and not after <paramref name="limitMs"/>.</summary>
+    public long FirstDueMs(long limitMs)
+    {
+        for (long slotNumber = _slotNumber; Count > 0 && slotNumber <= limitMs >> SlotShift; slotNumber++)
+        {
+            if (_first[slotNumber & (SlotCount - 1)] is not null)
+            {
+                return slotNumber << SlotShift;
+            }
+        }
+
+        return limitMs;
+    }
+
     /// <summary>Removes all waiters whose deadline has passed by <paramref name="nowMs"/>.</summary>
     public void Advance(long nowMs, List<Waiter> due)
     {

@@ -45,6 +45,8 @@ internal sealed class WritePath : LoopComponent
     /// <summary>The number of senders whose forwarded writes are remembered for deduplication.</summary>
     public int RememberedSenders => _forwardHandler.RememberedSenders;
 
+    public override long DueMs => Count > 0 ? NextTick : Never;
+
     public override void Register(InputRouter inputs)
     {
         inputs.Add<WriteWaiter>(Handle);

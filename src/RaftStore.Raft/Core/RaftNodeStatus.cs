@@ -27,6 +27,10 @@ public sealed partial class RaftNode
     /// An election that starts after an ordinary election timeout does not count as a failover.</summary>
     public bool ExpectsLeader => _state.NowMs < _successorDueMs;
 
+    /// <summary>The time of the next timer, in milliseconds. Until then, the caller may deliver ticks late, but before any other input. A time in the past
+    /// means that every tick counts.</summary>
+    public long DueMs => _state.Durability.StalledSinceMs >= 0 ? _state.NowMs : Math.Min(_role.DueMs, _state.RoundTrips.DueMs);
+
     /// <summary>True if this node leads and has applied its term's no-op.</summary>
     public bool IsEstablishedLeader => _role is Leader { IsEstablished: true };
 

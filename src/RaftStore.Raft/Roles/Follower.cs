@@ -31,6 +31,8 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override int ReadsWaiting => _reads.Count;
 
+    public override long DueMs => _leader.IsNone || _reads.Count > 0 ? State.NowMs : State.Election.DueMs;
+
     /// <summary>Resumes following the previous leader after a failover is abandoned. If the leader stays silent, this node campaigns after the normal election
     /// timeout.</summary>
     public static Follower Resume(CoreState state, NodeId leader) => new(state) { _leader = leader, _leaderContactMs = state.LeaderSeenMs };

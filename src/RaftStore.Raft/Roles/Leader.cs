@@ -65,6 +65,8 @@ internal sealed class Leader : Role
 
     public override int ReadsWaiting => _rounds.ReadsWaiting;
 
+    public override long DueMs => _transfer.Target.IsNone ? Math.Min(_nextHeartbeatMs, QuorumLostMs) : State.NowMs;
+
     /// <summary>Every node that this leader sends entries to, ordered by id.</summary>
     public ReadOnlySpan<Progress> Followers => _replicator.Followers;
 
@@ -76,6 +78,9 @@ internal sealed class Leader : Role
 
     /// <summary>True once this leader has applied the no-op entry that it appended at the start of its term.</summary>
     public bool IsEstablished => State.Log.AppliedIndex >= _noOpIndex;
+
+    // When this leader steps down, unless it hears from more followers.
+    private long QuorumLostMs => _replicator.ReachedByMajority(State.NowMs, _contactMs) + State.Options.MinElectionTimeoutMs;
 
     // An entry of this term is committed, so the commit index now covers everything that earlier leaders acknowledged (thesis §6.4).
     private bool HasCommittedInTerm => State.CommitIndex >= _noOpIndex;
@@ -330,7 +335,7 @@ internal sealed class Leader : Role
     // Return -1 (unknown) until all committed entries are applied, because a busy leader may apply writes later than its followers do.
     private long FreshAsOfMs() => IsEstablished && State.Log.AppliedIndex >= State.CommitIndex ? _rounds.QuorumContactMs() : -1;
 
-    private bool HasQuorumContact() => State.NowMs - _replicator.ReachedByMajority(State.NowMs, _contactMs) < State.Options.MinElectionTimeoutMs;
+    private bool HasQuorumContact() => State.NowMs < QuorumLostMs;
 
     private void Append(Configuration configuration)
     {

@@ -25,6 +25,9 @@ internal abstract class Role(CoreState state)
     /// <summary>The number of reads waiting for a confirmation.</summary>
     public virtual int ReadsWaiting => 0;
 
+    /// <summary>The time of this role's next timer; now if the role needs every tick.</summary>
+    public virtual long DueMs => State.NowMs;
+
     /// <summary>Called once, when the role starts.</summary>
     public virtual void Enter()
     {

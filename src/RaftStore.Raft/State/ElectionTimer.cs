@@ -11,6 +11,9 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
     private int _yields;
     private long _deadlineMs = long.MaxValue;
 
+    /// <summary>When the timeout passes.</summary>
+    public long DueMs => _deadlineMs;
+
     /// <summary>True once the timeout has passed.</summary>
     public bool IsDue => state.NowMs >= _deadlineMs;
 

@@ -35,6 +35,9 @@ internal sealed class RoundTripMonitor(CoreState state)
     /// <summary>False until every member is known to support round-trip probes.</summary>
     public bool IsEnabled { get; set; }
 
+    /// <summary>When the next round of probes starts.</summary>
+    public long DueMs => IsEnabled ? _nextRoundMs : long.MaxValue;
+
     /// <summary>The number of probe rounds so far. The reported round trips are updated only when a probe round starts.</summary>
     public long Round { get; private set; }
 

@@ -30,6 +30,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     private DataDirectory? _directory;
     private WriteAheadLog? _wal;
     private bool _isLoopScheduled;
+    private long _wakeMs;
 
     /// <summary>Creates a machine that belongs to no cluster yet.</summary>
     /// <param name="number">The machine's number in the world, from 1.</param>
@@ -322,7 +323,8 @@ internal sealed class SimulatedMachine : IPeerTransport
             return;
         }
 
-        if (Replica!.Status.IsRemoved)
+        _wakeMs = Replica!.PlanSleep();
+        if (Replica.Status.IsRemoved)
         {
             _removal.Begin($"an entry up to {Replica.Status.AppliedIndex} of its own log says so");
         }
@@ -337,10 +339,23 @@ internal sealed class SimulatedMachine : IPeerTransport
         {
             if (incarnation == Incarnation)
             {
-                ScheduleLoop(0);
+                WakeIfDue();
                 _world.Events.After(TickUs, Tick);
                 _removal.Dial();
             }
+        }
+    }
+
+    /// <summary>As in production, the event loop sleeps until its planned time, or until there is input.</summary>
+    private void WakeIfDue()
+    {
+        if (NowMs >= _wakeMs || Replica!.WaitForInput(timeoutMs: 0))
+        {
+            ScheduleLoop(0);
+        }
+        else if (_wakeMs - NowMs > TickUs / 1000)
+        {
+            _world.Coverage.Hit("event loop slept through a tick");
         }
     }
 

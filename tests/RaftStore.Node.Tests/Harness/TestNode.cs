@@ -16,6 +16,7 @@ internal sealed class TestNode : IPeerTransport
     private readonly TestCluster _cluster;
     private WriteAheadLog? _log;
     private uint _starts;
+    private long _wakeMs;
 
     public TestNode(TestCluster cluster, NodeId id)
     {
@@ -44,6 +45,11 @@ internal sealed class TestNode : IPeerTransport
 
     /// <summary>How long its event loop takes for each version that its state machine writes or drops, in microseconds.</summary>
     public int UsPerStep { get; set; }
+
+    /// <summary>Above 0, the event loop runs only for input, when it is due, or after this long. With 0, it runs at every step.</summary>
+    public int MaxSleepMs { get; set; }
+
+    public int Iterations { get; private set; }
 
     public Replica Replica { get; private set; } = null!;
 
@@ -95,7 +101,14 @@ internal sealed class TestNode : IPeerTransport
             return false;
         }
 
-        bool worked = Replica.RunOnce(_cluster.NowMs);
+        bool worked = false;
+        if (_cluster.NowMs >= _wakeMs || Replica.HasWork || Replica.WaitForInput(timeoutMs: 0))
+        {
+            Iterations++;
+            worked = Replica.RunOnce(_cluster.NowMs);
+            _wakeMs = MaxSleepMs > 0 ? Math.Min(Replica.PlanSleep(), _cluster.NowMs + MaxSleepMs) : 0;
+        }
+
         if (!IsDiskStalled && Log.HasWork)
         {
             if (Log.RunOnce() is LogCompletion completion)

@@ -1,5 +1,4 @@
 using RaftStore.Node.Loop;
-using RaftStore.Node.Tests.Harness;
 using RaftStore.Node.Waiters;
 using RaftStore.Raft;
 
@@ -61,26 +60,6 @@ public sealed class InputQueueTests
         _queue.AddEvent("input");
 
         Assert.True(await waiting.WaitAsync(TimeSpan.FromSeconds(30)));
-    }
-
-    [Theory]
-    [InlineData(2, 1)]
-    [InlineData(1, 16 << 10)]
-    public void Wait_WritesFillTheBatch_Ends(int writes, int valueBytes)
-    {
-        Thread loop = new(() => _queue.Wait(Timeout.Infinite, remainingSize: 2)) { IsBackground = true };
-        loop.Start();
-        Assert.True(SpinWait.SpinUntil(() => loop.ThreadState.HasFlag(ThreadState.WaitSleepJoin), TimeSpan.FromSeconds(30)));
-
-        for (int i = 0; i < writes; i++)
-        {
-            Assert.False(loop.Join(50), "the loop woke up before the batch was full");
-            WriteWaiter write = Write(1);
-            write.Command = TestCluster.Put("k", new string('v', valueBytes));
-            Assert.Equal(RefusalReason.None, _queue.TryAdd(write));
-        }
-
-        Assert.True(loop.Join(TimeSpan.FromSeconds(30)));
     }
 
     [Fact]

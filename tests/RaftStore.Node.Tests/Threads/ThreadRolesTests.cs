@@ -37,6 +37,21 @@ public sealed class ThreadRolesTests
     }
 
     [Fact]
+    public void Await_FirstWriteAfterAPauseHangs_TakesOverTheEventLoop()
+    {
+        ThreadRole role = ThreadRole.None;
+        Thread other = new(() => role = _roles.Await()) { IsBackground = true };
+        other.Start();
+        Assert.True(SpinWait.SpinUntil(() => other.ThreadState.HasFlag(ThreadState.WaitSleepJoin), TimeSpan.FromSeconds(30)));
+
+        Assert.True(_roles.TryBeginWriting());
+        Interlocked.Add(ref _nowMs, ThreadRoles.TakeOverMs);
+
+        Assert.True(other.Join(TimeSpan.FromSeconds(30)));
+        Assert.Equal(ThreadRole.EventLoop, role);
+    }
+
+    [Fact]
     public async Task Await_LogOffered_GetsIt()
     {
         Task<ThreadRole> other = Task.Run(_roles.Await);
