@@ -16,11 +16,8 @@ public sealed record NodeOptions
     /// rules version to this value.</summary>
     public RulesVersion BootstrapRulesVersion { get; init; } = RulesVersion.Latest;
 
-    /// <summary>This node's zone; empty for none. The node publishes its zone in the cluster configuration once rules version 5 is active.</summary>
-    public string Zone { get; init; } = "";
-
-    /// <summary>This node's leader priority. The node publishes its priority in the cluster configuration, together with its <see cref="Zone"/>.</summary>
-    public int LeaderPriority { get; init; }
+    /// <summary>This node's zone and leader priority. The node publishes them in the cluster configuration.</summary>
+    public Placement Placement { get; init; } = Placement.None;
 
     /// <summary>Maximum bytes of proposals and reads that may wait for the event loop. Further requests are refused.</summary>
     public long MaxInputBytes { get; init; } = 32L << 20;

@@ -135,8 +135,9 @@ internal static class IdentityFile
             Instance = member.TryGetProperty("instance", out JsonElement instance) ? Hex(instance) : 0,
             AutoPromote = member.TryGetProperty("promotesItself", out JsonElement promotes) && promotes.GetBoolean(),
             Replaces = member.TryGetProperty("replaces", out JsonElement replaced) ? new NodeId(replaced.GetUInt32()) : NodeId.None,
-            Zone = member.TryGetProperty("zone", out _) ? Text(member, "zone") : "",
-            LeaderPriority = member.TryGetProperty("leaderPriority", out JsonElement priority) ? priority.GetInt32() : 0,
+            Placement = new Placement(
+                member.TryGetProperty("zone", out _) ? Text(member, "zone") : "",
+                member.TryGetProperty("leaderPriority", out JsonElement priority) ? priority.GetInt32() : 0),
             IsReadReplica = member.TryGetProperty("readReplica", out JsonElement replica) && replica.GetBoolean(),
         };
 

@@ -95,8 +95,8 @@ internal static class AdminCodec
         AutoPromote = add.AutoPromote,
         Replaces = add.Replaces.Value,
         Instance = add.Instance,
-        Zone = add.Zone,
-        LeaderPriority = add.LeaderPriority,
+        Zone = add.Placement.Zone,
+        LeaderPriority = add.Placement.LeaderPriority,
         IsReadReplica = add.IsReadReplica,
     };
 
@@ -107,8 +107,8 @@ internal static class AdminCodec
         ClientAddress = update.ClientAddress,
         Instance = update.Instance,
         Name = update.Name,
-        Zone = update.Zone,
-        LeaderPriority = update.LeaderPriority,
+        Zone = update.Placement?.Zone,
+        LeaderPriority = update.Placement?.LeaderPriority,
         MakesReadReplica = update.MakesReadReplica,
     };
 
@@ -121,7 +121,7 @@ internal static class AdminCodec
             add.AutoPromote,
             new NodeId(add.Replaces),
             add.Instance)
-        { Zone = add.Zone, LeaderPriority = add.LeaderPriority, IsReadReplica = add.IsReadReplica }),
+        { Placement = new Placement(add.Zone, add.LeaderPriority), IsReadReplica = add.IsReadReplica }),
         { Promote: { } learner } => new MembershipAction(new LearnerPromotion(new NodeId(learner))),
         { Remove: { } remove } => new MembershipAction(new MemberRemoval(new NodeId(remove.Id), remove.Force)),
         { Update: { } update } when IsValid(update) => new MembershipAction(new MemberUpdate(
@@ -129,11 +129,14 @@ internal static class AdminCodec
             update.PeerAddress,
             update.ClientAddress,
             update.Instance)
-        { Name = update.Name, Zone = update.Zone, LeaderPriority = update.LeaderPriority, MakesReadReplica = update.MakesReadReplica }),
+        { Name = update.Name, Placement = PlacementOf(update), MakesReadReplica = update.MakesReadReplica }),
         { Repair: { } repair } => new RepairAction(new NodeId(repair.Id), repair.Trusts),
         { TransferTo: { } target } => new TransferAction(new NodeId(target)),
         _ => null,
     };
+
+    private static Placement? PlacementOf(MemberUpdateRecord update)
+        => update is { Zone: null, LeaderPriority: null } ? null : new Placement(update.Zone ?? "", update.LeaderPriority ?? 0);
 
     private static bool IsValid(LearnerAdditionRecord add) => add.Name.Length is > 0 and <= MaxNameLength && add.Zone.Length <= MaxNameLength
         && add.PeerAddress.Length is > 0 and <= ConfigurationCodec.MaxTextLength && add.ClientAddress.Length <= ConfigurationCodec.MaxTextLength;

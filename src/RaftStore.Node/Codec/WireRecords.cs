@@ -97,8 +97,7 @@ internal static class WireRecords
                 Instance = record.Instance,
                 AutoPromote = record.AutoPromote,
                 Replaces = new NodeId(record.Replaces),
-                Zone = record.Zone,
-                LeaderPriority = record.LeaderPriority,
+                Placement = new Placement(record.Zone, record.LeaderPriority),
                 IsReadReplica = record.IsReadReplica,
             }
             : null;

@@ -16,7 +16,7 @@ internal sealed class PlacementPublisher(LoopContext context, AdminRouter router
     {
         NodeOptions own = context.Options;
         if (context.Rules < RulesVersion.V5 || context.Core.Configuration.Find(context.Self) is not { } listed
-            || (listed.Zone == own.Zone && listed.LeaderPriority == own.LeaderPriority))
+            || listed.Placement == own.Placement)
         {
             return;
         }
@@ -27,11 +27,7 @@ internal sealed class PlacementPublisher(LoopContext context, AdminRouter router
         }
 
         _nextAttemptMs = context.NowMs + own.Raft.MinElectionTimeoutMs;
-        MemberUpdate update = new(context.Self, PeerAddress: null, ClientAddress: null, Instance: null)
-        {
-            Zone = own.Zone,
-            LeaderPriority = own.LeaderPriority,
-        };
+        MemberUpdate update = new(context.Self, PeerAddress: null, ClientAddress: null, Instance: null) { Placement = own.Placement };
         TaskCompletionSource<AdminOutcome> completion = new();
         _attempt = completion.Task;
         router.Handle(new AdminInput(new MembershipAction(update), completion, context.NowMs + own.Raft.MaxElectionTimeoutMs));

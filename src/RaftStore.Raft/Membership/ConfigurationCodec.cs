@@ -185,7 +185,7 @@ public static class ConfigurationCodec
             return false;
         }
 
-        member = member with { Zone = zone, LeaderPriority = priority };
+        member = member with { Placement = new Placement(zone, priority) };
         return true;
     }
 

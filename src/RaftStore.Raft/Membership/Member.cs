@@ -17,15 +17,18 @@ public sealed record Member(NodeId Id, string Name, string PeerAddress, string C
     /// <summary>The voter that this learner replaces. A single membership change both promotes the learner and removes the replaced voter.</summary>
     public NodeId Replaces { get; init; }
 
-    /// <summary>The failure domain that the member runs in (<c>--zone</c>); empty if it has none.</summary>
-    public string Zone { get; init; } = "";
+    /// <summary>The member's zone and leader priority.</summary>
+    public Placement Placement { get; init; } = Placement.None;
 
-    /// <summary>The healthy voter with the highest priority is preferred as leader (<c>--leader-priority</c>).</summary>
-    public int LeaderPriority { get; init; }
+    /// <summary>The zone of <see cref="Placement"/>.</summary>
+    public string Zone => Placement.Zone;
+
+    /// <summary>The leader priority of <see cref="Placement"/>.</summary>
+    public int LeaderPriority => Placement.LeaderPriority;
 
     /// <summary>True for a learner that is never promoted, never campaigns and never votes (<c>--read-replica</c>).</summary>
     public bool IsReadReplica { get; init; }
 
     /// <summary>True if the member has a zone or a leader priority, or is a read replica.</summary>
-    public bool HasPlacement => Zone.Length > 0 || LeaderPriority != 0 || IsReadReplica;
+    public bool HasPlacement => Placement != Placement.None || IsReadReplica;
 }

@@ -17,17 +17,14 @@ public abstract record MembershipChange
 public sealed record LearnerAddition(string Name, string PeerAddress, string ClientAddress, bool AutoPromote, NodeId Replaces, ulong Instance)
     : MembershipChange
 {
-    /// <inheritdoc cref="Member.Zone"/>
-    public string Zone { get; init; } = "";
-
-    /// <inheritdoc cref="Member.LeaderPriority"/>
-    public int LeaderPriority { get; init; }
+    /// <inheritdoc cref="Member.Placement"/>
+    public Placement Placement { get; init; } = Placement.None;
 
     /// <summary>True to add a read replica. A read replica ignores <see cref="AutoPromote"/>, and may not replace a voter.</summary>
     public bool IsReadReplica { get; init; }
 
     /// <inheritdoc/>
-    public override bool HasPlacement => Zone.Length > 0 || LeaderPriority != 0 || IsReadReplica;
+    public override bool HasPlacement => Placement != Placement.None || IsReadReplica;
 }
 
 /// <summary>Promotes a learner to a voter. The promotion is refused if the learner has not caught up with the leader's log.</summary>
@@ -44,18 +41,15 @@ public sealed record MemberUpdate(NodeId Id, string? PeerAddress, string? Client
     /// <summary>The new name. A member that was added only by its address gets a name when it starts.</summary>
     public string? Name { get; init; }
 
-    /// <summary>The new zone; empty for none.</summary>
-    public string? Zone { get; init; }
-
-    /// <summary>The new leader priority.</summary>
-    public int? LeaderPriority { get; init; }
+    /// <summary>The new zone and leader priority.</summary>
+    public Placement? Placement { get; init; }
 
     /// <summary>True to make a learner a read replica; false changes nothing. A voter cannot become a read replica, and neither can a learner that will replace
     /// a voter.</summary>
     public bool MakesReadReplica { get; init; }
 
     /// <inheritdoc/>
-    public override bool HasPlacement => Zone is { Length: > 0 } || LeaderPriority is not (null or 0) || MakesReadReplica;
+    public override bool HasPlacement => (Placement ?? Placement.None) != Placement.None || MakesReadReplica;
 }
 
 /// <summary>Whether a membership change has started, or why not.</summary>

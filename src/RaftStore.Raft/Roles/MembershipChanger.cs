@@ -121,8 +121,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             Instance = add.Instance,
             AutoPromote = add.AutoPromote && !add.IsReadReplica,
             Replaces = add.Replaces,
-            Zone = add.Zone,
-            LeaderPriority = add.LeaderPriority,
+            Placement = add.Placement,
             IsReadReplica = add.IsReadReplica,
         };
         return (MembershipStatus.Appended, Current.WithLearner(learner), learner.Id);
@@ -216,8 +215,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             PeerAddress = update.PeerAddress ?? member.PeerAddress,
             ClientAddress = update.ClientAddress ?? member.ClientAddress,
             Instance = update.Instance ?? member.Instance,
-            Zone = update.Zone ?? member.Zone,
-            LeaderPriority = update.LeaderPriority ?? member.LeaderPriority,
+            Placement = update.Placement ?? member.Placement,
             IsReadReplica = member.IsReadReplica || update.MakesReadReplica,
             AutoPromote = member.AutoPromote && !update.MakesReadReplica,
         };

@@ -106,8 +106,8 @@ internal sealed class RoundTripMonitor(CoreState state)
     // -1 stands for "unknown".
     private static long Lower(long oneMs, long otherMs) => oneMs < 0 || otherMs < 0 ? Math.Max(oneMs, otherMs) : Math.Min(oneMs, otherMs);
 
-    private static IEnumerable<(NodeId, string, int)> PlacementOf(Configuration configuration)
-        => configuration.Members.Where(member => configuration.IsVoter(member.Id)).Select(voter => (voter.Id, voter.Zone, voter.LeaderPriority));
+    private static IEnumerable<(NodeId, Placement)> PlacementOf(Configuration configuration)
+        => configuration.Members.Where(member => configuration.IsVoter(member.Id)).Select(voter => (voter.Id, voter.Placement));
 
     private void FollowConfiguration()
     {

@@ -17,11 +17,8 @@ namespace RaftStore.Services.Members;
 /// <param name="Instance">The id of the joining node's data directory; 0 if an operator adds the member.</param>
 internal sealed record NewMember(string Name, string Peer, string? Client, bool AutoPromote, ulong Instance)
 {
-    /// <inheritdoc cref="Member.Zone"/>
-    public string Zone { get; init; } = "";
-
-    /// <inheritdoc cref="Member.LeaderPriority"/>
-    public int LeaderPriority { get; init; }
+    /// <inheritdoc cref="Member.Placement"/>
+    public Placement Placement { get; init; } = Placement.None;
 
     /// <inheritdoc cref="Member.IsReadReplica"/>
     public bool IsReadReplica { get; init; }
@@ -29,11 +26,11 @@ internal sealed record NewMember(string Name, string Peer, string? Client, bool 
     /// <summary>The change that adds this member.</summary>
     /// <param name="replaces">The voter to replace, or none.</param>
     public LearnerAddition ToAddition(NodeId replaces) =>
-        new(Name, Peer, Client ?? "", AutoPromote, replaces, Instance) { Zone = Zone, LeaderPriority = LeaderPriority, IsReadReplica = IsReadReplica };
+        new(Name, Peer, Client ?? "", AutoPromote, replaces, Instance) { Placement = Placement, IsReadReplica = IsReadReplica };
 
     /// <summary>Builds a membership change that gives an existing member this record's name, addresses and other settings.</summary>
     public MemberUpdate ToUpdate(NodeId id) =>
-        new(id, Peer, Client, Instance == 0 ? null : Instance) { Name = Name, Zone = Zone, LeaderPriority = LeaderPriority, MakesReadReplica = IsReadReplica };
+        new(id, Peer, Client, Instance == 0 ? null : Instance) { Name = Name, Placement = Placement, MakesReadReplica = IsReadReplica };
 }
 
 /// <summary>The result of a membership change.</summary>
@@ -84,10 +81,10 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             return ChangeAsync(call, added.ToUpdate(nameless.Id));
         }
 
-        if (added is { Instance: 0, Zone: "" } && members.Find(replaces) is { } replaced)
+        if (added is { Instance: 0, Placement.Zone: "" } && members.Find(replaces) is { } replaced)
         {
             // Until the replacement starts and reports its zone, assume that it is in the old member's zone.
-            added = added with { Zone = replaced.Zone };
+            added = added with { Placement = added.Placement with { Zone = replaced.Zone } };
         }
 
         Member? present = members.Members.LastOrDefault(member => string.Equals(member.Name, added.Name, StringComparison.Ordinal));
@@ -210,8 +207,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     private MembershipChange? ForActiveRules(MembershipChange change) => change switch
     {
         _ when !change.HasPlacement || Replica.View?.Rules >= RulesVersion.V5 => change,
-        LearnerAddition { IsReadReplica: false } add => add with { Zone = "", LeaderPriority = 0 },
-        MemberUpdate { MakesReadReplica: false } update => update with { Zone = null, LeaderPriority = null },
+        LearnerAddition { IsReadReplica: false } add => add with { Placement = Placement.None },
+        MemberUpdate { MakesReadReplica: false } update => update with { Placement = null },
         _ => null,
     };
 

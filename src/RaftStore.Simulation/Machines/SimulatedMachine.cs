@@ -285,10 +285,9 @@ internal sealed class SimulatedMachine : IPeerTransport
                 ReadReplicaTimeoutMs = 3_000,
             },
             SnapshotLogBytes = _world.Profile.SnapshotLogBytes,
-            Zone = Zone,
+            Placement = new Placement(Zone, LeaderPriority ?? DrawPriority()),
             SnapshotChunkBytes = 4 << 10,
             LogReserveBytes = 32 << 10,
-            LeaderPriority = LeaderPriority ?? DrawPriority(),
         };
         Replica = new Replica(options, recovered.Start, this);
         Admission = _world.Profile.MinSeats > 0 ? new SimulatedAdmission(_world, this) : null;

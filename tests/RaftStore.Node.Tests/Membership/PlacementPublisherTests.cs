@@ -22,7 +22,7 @@ public sealed class PlacementPublisherTests
     public void Restart_WithOtherFlags_ReplacesAndRemovesThePlacement()
     {
         (string Zone, int Priority) flags = ("a", -1);
-        TestCluster cluster = new(3, options => options.Raft.Id.Value == 2 ? options with { Zone = flags.Zone, LeaderPriority = flags.Priority } : options);
+        TestCluster cluster = new(3, options => options.Raft.Id.Value == 2 ? options with { Placement = new(flags.Zone, flags.Priority) } : options);
         foreach ((string, int) next in new[] { ("a", -1), ("b", -1), ("b", -2), ("", 0) })
         {
             flags = next;
@@ -38,9 +38,9 @@ public sealed class PlacementPublisherTests
     [Fact]
     public void Upgrade_Finalized_PublishesOnlyThen()
     {
-        TestCluster cluster = new(3, options => options with { Zone = "a", BootstrapRulesVersion = RulesVersion.V4 });
+        TestCluster cluster = new(3, options => options with { Placement = new("a"), BootstrapRulesVersion = RulesVersion.V4 });
         TestNode leader = cluster.RunUntilLeader();
-        MemberUpdate early = new(leader.Id, null, null, null) { Zone = "a" };
+        MemberUpdate early = new(leader.Id, null, null, null) { Placement = new("a") };
 
         Assert.Equal(AdminResult.TimedOut, cluster.Await(leader.Replica.ChangeMembershipAsync(early, cluster.NowMs + 3000)).Result);
         Assert.Equal(0, leader.Replica.Core.ConfigurationIndex);
@@ -52,9 +52,9 @@ public sealed class PlacementPublisherTests
     [Fact]
     public void Change_WhileEveryNodePublishes_Succeeds()
     {
-        TestCluster cluster = new(7, options => options with { Zone = "a" });
+        TestCluster cluster = new(7, options => options with { Placement = new("a") });
         cluster.CreepUntil(() => cluster.LeaderOrNull is { } leader && leader.Replica.Core.ConfigurationIndex > 0);
-        LearnerAddition added = new("n9", "h:9", "", AutoPromote: true, NodeId.None, Instance: 0) { Zone = "b", LeaderPriority = -3, IsReadReplica = true };
+        LearnerAddition added = new("n9", "h:9", "", AutoPromote: true, NodeId.None, Instance: 0) { Placement = new("b", -3), IsReadReplica = true };
 
         AdminOutcome outcome = cluster.Await(cluster.Followers[0].Replica.ChangeMembershipAsync(added, cluster.NowMs + 2000));
 

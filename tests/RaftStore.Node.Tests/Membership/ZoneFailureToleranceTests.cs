@@ -55,7 +55,7 @@ public sealed class ZoneFailureToleranceTests
             word => word.Item.Length == 1,
             word => new Member(new NodeId((uint)word.Index + 1), $"n{word.Index + 1}", "", "")
             {
-                Zone = word.Item[..1].Trim('-'),
+                Placement = new(word.Item[..1].Trim('-')),
                 AutoPromote = word.Item is [_, not '?'],
                 Replaces = word.Item is [_, >= '1' and <= '9' and var id] ? new NodeId((uint)(id - '0')) : NodeId.None,
             });

@@ -13,7 +13,7 @@ public sealed class ConfigurationCodecTests
         Driver.Node(7));
 
     private static readonly Configuration Placed = new(
-        [new Member(Driver.Node(1), "a", "", "") { Zone = "z", LeaderPriority = -2 }],
+        [new Member(Driver.Node(1), "a", "", "") { Placement = new("z", -2) }],
         [],
         [new Member(Driver.Node(2), "b", "", "") { IsReadReplica = true }],
         Driver.Node(3));

@@ -109,7 +109,7 @@ public sealed class FailoverTests
     [InlineData(1, -1, 1, false)]
     public void Rival_OfAPreCandidate_IsRankedByLogThenPriorityThenId(uint rival, int longerBy, int higherBy, bool wins)
     {
-        Configuration members = ConfigurationOf(5).Map(member => member with { LeaderPriority = member.Id.Value == rival ? 5 + higherBy : 5 });
+        Configuration members = ConfigurationOf(5).Map(member => member with { Placement = new("", member.Id.Value == rival ? 5 + higherBy : 5) });
         Driver node = new Driver(5, id: 2, term: 1, logTerms: [1, 1], configuration: members).Following(5, 1);
         Report(node, down: 5);
 

@@ -312,7 +312,7 @@ public sealed class LeadershipPolicyTests
 
     private void Prefer(int id)
     {
-        MemberUpdate update = new(_cluster[id].Id, PeerAddress: null, ClientAddress: null, Instance: null) { LeaderPriority = 1 };
+        MemberUpdate update = new(_cluster[id].Id, PeerAddress: null, ClientAddress: null, Instance: null) { Placement = new(LeaderPriority: 1) };
         Assert.Equal(MembershipStatus.Appended, _cluster.Change(_cluster.Leader!, update).Status);
     }
 

@@ -18,8 +18,7 @@ internal static class MembersJson
         Problem? problem = ValidateAddresses(body.Peer, body.Client, out string? peer);
         member = new NewMember(body.Name, peer!, body.Client, body.Promote ?? true, instance)
         {
-            Zone = body.Zone ?? "",
-            LeaderPriority = body.LeaderPriority ?? 0,
+            Placement = new Placement(body.Zone ?? "", body.LeaderPriority ?? 0),
             IsReadReplica = body.ReadReplica == true,
         };
         if (!NodeName.IsValid(body.Name))
@@ -27,12 +26,12 @@ internal static class MembersJson
             return JsonBody.Invalid("'name' must be 1 to 63 letters, digits, '.', '_' or '-', starting with a letter or a digit.");
         }
 
-        if (member.Zone.Length > 0 && !NodeName.IsValid(member.Zone))
+        if (body.Zone is { Length: > 0 } && !NodeName.IsValid(body.Zone))
         {
             return JsonBody.Invalid($"'zone' is not a zone's name: {NodeName.Rule}.");
         }
 
-        if (member.LeaderPriority is < -ServerSettings.MaxLeaderPriority or > ServerSettings.MaxLeaderPriority)
+        if (body.LeaderPriority is < -ServerSettings.MaxLeaderPriority or > ServerSettings.MaxLeaderPriority)
         {
             return JsonBody.Invalid($"'leaderPriority' must be from -{ServerSettings.MaxLeaderPriority} to {ServerSettings.MaxLeaderPriority}.");
         }
