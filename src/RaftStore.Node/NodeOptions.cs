@@ -16,20 +16,14 @@ public sealed record NodeOptions
     /// rules version to this value.</summary>
     public RulesVersion BootstrapRulesVersion { get; init; } = RulesVersion.Latest;
 
-    /// <summary>This node's zone; empty for none. The node publishes its zone in the cluster configuration once rules version 5 is active.</summary>
-    public string Zone { get; init; } = "";
-
-    /// <summary>This node's leader priority. The node publishes its priority in the cluster configuration, together with its <see cref="Zone"/>.</summary>
-    public int LeaderPriority { get; init; }
+    /// <summary>This node's zone and leader priority. The node publishes them in the cluster configuration.</summary>
+    public Placement Placement { get; init; } = Placement.None;
 
     /// <summary>Maximum bytes of proposals and reads that may wait for the event loop. Further requests are refused.</summary>
     public long MaxInputBytes { get; init; } = 32L << 20;
 
     /// <summary>Maximum number of callers that may wait. Further requests are refused.</summary>
     public int MaxWaiters { get; init; } = 100_000;
-
-    /// <summary>How long concurrent writes may wait for a larger batch while the CPU is saturated, in milliseconds; 0 for no wait.</summary>
-    public int MaxCommitDelayMs { get; init; }
 
     /// <summary>The log size that triggers a snapshot, in bytes. If the last snapshot is larger than this value, the log may grow to that snapshot's size
     /// before the next snapshot is taken.</summary>

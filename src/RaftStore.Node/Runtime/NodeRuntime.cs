@@ -1,7 +1,7 @@
-using System.Diagnostics;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Threads;
+using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Runtime;
 
@@ -9,18 +9,18 @@ namespace RaftStore.Node.Runtime;
 /// snapshots, and a fourth reads old entries for lagging followers.</summary>
 public sealed class NodeRuntime : IDisposable
 {
-    /// <summary>How often the event loop checks its clock when there is no input.</summary>
-    private const int LoopWaitMs = 10;
-
     /// <summary>How often to check whether delayed log writes may continue, or whether a thread has ended.</summary>
     private const int PollMs = 10;
 
-    /// <summary>Workers are woken when there is work. An idle worker also wakes up after this timeout, in case it missed a signal.</summary>
+    /// <summary>The log's thread is woken when there is work. It also wakes up after this timeout, in case it missed a signal.</summary>
     private const int IdleWaitMs = 1000;
 
     /// <summary>If no write completes for this long, <see cref="Stop"/> assumes that the disk is hung. A sync takes milliseconds, or a second or two on a bad
     /// disk.</summary>
     private const int DiskHangMs = 5000;
+
+    /// <summary>How often the number of active clients is reported to <see cref="IProcessTuning"/>.</summary>
+    private const int LoadSampleMs = 250;
 
     [ThreadStatic]
     private static bool _isEventLoopThread;
@@ -43,7 +43,7 @@ public sealed class NodeRuntime : IDisposable
     private volatile int _logStallMs;
     private volatile bool _isStopping;
     private volatile bool _isLoopOver;
-    private IdleCoreSampler? _cores;
+    private long _nextLoadSampleMs;
     private bool _isStarted;
 
     /// <summary>Creates the threads without starting them.</summary>
@@ -91,16 +91,15 @@ public sealed class NodeRuntime : IDisposable
     public void Start()
     {
         _isStarted = true;
-        _cores = new IdleCoreSampler(_policy, CountRequests, _tuning);
+        _replica.ContinuationMode = ContinuationMode.SomeInline;
         _firstThread.Start();
         _secondThread.Start();
         _snapshotThread.Start();
         _logFetchThread.Start();
     }
 
-    /// <summary>Estimates the number of pending requests. Stale reads are never queued, so they cannot be counted directly. The estimate is therefore at least
-    /// one pending request for every four active clients.</summary>
-    private int CountRequests() => Math.Max(_replica.Waiters, _clients.Take() / 4);
+    /// <inheritdoc cref="Replica.Wake"/>
+    public void Wake() => _replica.Wake();
 
     /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>
     /// <returns>False if the disk is hung, in which case some entries are not synced and a background thread is still blocked on the disk.</returns>
@@ -123,7 +122,6 @@ public sealed class NodeRuntime : IDisposable
         _isStopping = true;
         _replica.EndWaiting();
         bool haveEnded = Array.TrueForAll([_firstThread, _secondThread, _snapshotThread, _logFetchThread], JoinUnlessDiskHangs);
-        _cores!.Dispose();
         _isStarted = false;
         return haveEnded;
     }
@@ -192,17 +190,14 @@ public sealed class NodeRuntime : IDisposable
     {
         while (!_isStopping && !IsFatal)
         {
-            long startedTicks = Stopwatch.GetTimestamp();
-            _replica.ContinuationMode = _policy.ContinuationMode;
-            _replica.IsCpuSaturated = _cores!.IsSaturated;
             _replica.RunOnce(_clock.NowMs, _clock);
-            _policy.Worked((long)Stopwatch.GetElapsedTime(startedTicks).TotalMicroseconds);
             if (_log.HasWork && !WriteOrDelegate())
             {
                 return false;
             }
 
-            _replica.WaitForInput(_replica.HasWork ? 0 : LoopWaitMs, _clock);
+            SampleLoad();
+            _replica.WaitForInput(_replica.HasWork ? 0 : SleepMs());
         }
 
         if (!IsFatal)
@@ -218,6 +213,18 @@ public sealed class NodeRuntime : IDisposable
 
         _roles.End();
         return true;
+    }
+
+    // A clock that an injected fault slows down may recover during the sleep, so only a fast clock changes the sleep's length.
+    private int SleepMs() => (int)Math.Ceiling(Math.Max(0, _replica.PlanSleep() - _clock.NowMs) / Math.Max(1, _clock.Factor));
+
+    private void SampleLoad()
+    {
+        if (_tuning is not null && Environment.TickCount64 >= _nextLoadSampleMs)
+        {
+            _nextLoadSampleMs = Environment.TickCount64 + LoadSampleMs;
+            _tuning.OnLoadSampled(_clients.Take());
+        }
     }
 
     /// <returns>False if the other thread now runs the event loop.</returns>
@@ -298,7 +305,7 @@ public sealed class NodeRuntime : IDisposable
         {
             if (!worker.RunOnce(_clock.NowMs))
             {
-                worker.WaitForWork(IdleWaitMs);
+                worker.WaitForWork(Timeout.Infinite);
             }
         }
     }
@@ -310,7 +317,7 @@ public sealed class NodeRuntime : IDisposable
         {
             if (!worker.RunOnce())
             {
-                worker.WaitForWork(IdleWaitMs);
+                worker.WaitForWork(Timeout.Infinite);
             }
         }
     }

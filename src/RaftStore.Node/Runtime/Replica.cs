@@ -243,12 +243,18 @@ public sealed class Replica
     {
         _inputs.Close();
         _loop.Changes.Close();
+        Wake();
     }
 
-    /// <summary>Waits until there is input or the time is up. The wait ends earlier if delayed writes are due. Event loop only.</summary>
-    /// <param name="timeoutMs">The longest wait, in milliseconds.</param>
-    /// <param name="clock">The node's clock; null if no time has passed since the last iteration.</param>
-    public bool WaitForInput(int timeoutMs, NodeClock? clock = null) => _loop.WaitForInput(timeoutMs, clock);
+    /// <summary>Ends the event loop's sleep, because something that its plan relied on has changed.</summary>
+    public void Wake() => _inputs.AddEvent(new WakeInput());
+
+    /// <summary>Plans the sleep after an iteration. The next iteration makes up for the ticks that the sleep has skipped (ADR 38). Event loop only.</summary>
+    /// <returns>When the next iteration is due if no input arrives, on the same clock as <see cref="RunOnce"/>.</returns>
+    public long PlanSleep() => _loop.PlanSleep();
+
+    /// <summary>Waits until there is input or the time is up. Event loop only.</summary>
+    public bool WaitForInput(int timeoutMs) => _loop.WaitForInput(timeoutMs);
 
     /// <summary>True if entries are waiting to be applied, so the next iteration should not wait for input. Event loop only.</summary>
     public bool HasWork => _loop.HasWork;
@@ -268,12 +274,6 @@ public sealed class Replica
     internal ContinuationMode ContinuationMode
     {
         set => _loop.ContinuationMode = value;
-    }
-
-    /// <summary>While true, concurrent writes may wait for a larger batch. Event loop only.</summary>
-    internal bool IsCpuSaturated
-    {
-        set => _loop.IsCpuSaturated = value;
     }
 
     /// <summary>The state machine, exposed for simulations that model the time spent applying entries.</summary>

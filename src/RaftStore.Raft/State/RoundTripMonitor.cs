@@ -35,6 +35,9 @@ internal sealed class RoundTripMonitor(CoreState state)
     /// <summary>False until every member is known to support round-trip probes.</summary>
     public bool IsEnabled { get; set; }
 
+    /// <summary>When the next round of probes starts.</summary>
+    public long DueMs => IsEnabled ? _nextRoundMs : long.MaxValue;
+
     /// <summary>The number of probe rounds so far. The reported round trips are updated only when a probe round starts.</summary>
     public long Round { get; private set; }
 
@@ -103,8 +106,8 @@ internal sealed class RoundTripMonitor(CoreState state)
     // -1 stands for "unknown".
     private static long Lower(long oneMs, long otherMs) => oneMs < 0 || otherMs < 0 ? Math.Max(oneMs, otherMs) : Math.Min(oneMs, otherMs);
 
-    private static IEnumerable<(NodeId, string, int)> PlacementOf(Configuration configuration)
-        => configuration.Members.Where(member => configuration.IsVoter(member.Id)).Select(voter => (voter.Id, voter.Zone, voter.LeaderPriority));
+    private static IEnumerable<(NodeId, Placement)> PlacementOf(Configuration configuration)
+        => configuration.Members.Where(member => configuration.IsVoter(member.Id)).Select(voter => (voter.Id, voter.Placement));
 
     private void FollowConfiguration()
     {
