@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Keys;
 
 /// <summary>Concurrent gets share a request, and each still has the result that it would have alone.</summary>
 /// <remarks>Gets are not combined while they are traced, so these tests must not run beside the telemetry tests.</remarks>

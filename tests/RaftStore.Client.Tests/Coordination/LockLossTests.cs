@@ -1,6 +1,6 @@
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Coordination;
 
 /// <summary>A holder learns of a loss before anybody else can get the lock, and no claim is left behind.</summary>
 public sealed class LockLossTests

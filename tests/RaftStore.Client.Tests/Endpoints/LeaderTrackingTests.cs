@@ -1,7 +1,7 @@
 using System.Globalization;
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Endpoints;
 
 /// <summary>Leader hints save hops and cannot do harm.</summary>
 public sealed class LeaderTrackingTests

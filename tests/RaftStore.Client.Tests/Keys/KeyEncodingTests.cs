@@ -1,7 +1,7 @@
 using System.Buffers.Text;
 using System.Text;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Keys;
 
 public sealed class KeyEncodingTests
 {

@@ -3,7 +3,7 @@ using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Diagnostics;
 
 /// <summary>A listener affects every client of the process, so these tests run alone.</summary>
 [CollectionDefinition(nameof(TelemetryTests), DisableParallelization = true)]

@@ -1,6 +1,6 @@
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Endpoints;
 
 /// <summary>Nodes that freeze, are cut off or come back. The attempt timeout is five minutes, so only the probes can make these tests pass.</summary>
 public sealed class CircuitBreakerTests

@@ -1,7 +1,7 @@
 using System.Text;
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Keys;
 
 /// <summary>The JSON of transactions and of their responses.</summary>
 public sealed class TransactionTests

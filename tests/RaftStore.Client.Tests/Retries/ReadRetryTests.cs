@@ -2,7 +2,7 @@ using System.Text;
 using RaftStore.Client.Tests.Fakes;
 using RaftStore.Contracts;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Retries;
 
 /// <summary>A read can always be repeated, so its outcome is never unknown.</summary>
 public sealed class ReadRetryTests

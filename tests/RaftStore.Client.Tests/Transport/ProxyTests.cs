@@ -1,7 +1,7 @@
 using RaftStore.Client.Tests.Fakes;
 using RaftStore.TestKit.Processes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Transport;
 
 /// <summary>What the client and the server need in order to work through a proxy or a load balancer.</summary>
 public sealed class ProxyTests

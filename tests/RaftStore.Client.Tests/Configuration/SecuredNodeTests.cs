@@ -4,7 +4,7 @@ using RaftStore.Client.Tests.Fakes;
 using RaftStore.Contracts;
 using RaftStore.TestKit.Processes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Configuration;
 
 /// <summary>The client against a server process with TLS, users and permissions.</summary>
 [Trait("Speed", "Slow")]

@@ -1,6 +1,6 @@
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Retries;
 
 /// <summary>Writes with an idempotency key are sent again until the outcome is known.</summary>
 public sealed class IdempotentWriteTests

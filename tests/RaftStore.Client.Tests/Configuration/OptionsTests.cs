@@ -1,4 +1,4 @@
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Configuration;
 
 public sealed class OptionsTests
 {

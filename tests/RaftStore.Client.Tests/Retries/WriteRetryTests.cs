@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Retries;
 
 /// <summary>A write is repeated only if the previous attempt certainly did nothing.</summary>
 [Trait("Speed", "Slow")]

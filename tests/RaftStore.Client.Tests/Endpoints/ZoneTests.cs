@@ -1,7 +1,7 @@
 using System.Text;
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Endpoints;
 
 /// <summary>Where reads go. n1 leads in zone a. Zone b has the voter n2, the read replica n3 and the learner n4. The replica n5 has no zone.</summary>
 public sealed class ZoneTests : IDisposable

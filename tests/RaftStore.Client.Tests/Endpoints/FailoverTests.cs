@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using RaftStore.TestKit.Processes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Endpoints;
 
 /// <summary>The client against three server processes whose leader is frozen or killed.</summary>
 [Trait("Speed", "Slow")]

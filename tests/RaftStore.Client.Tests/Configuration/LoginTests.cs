@@ -1,6 +1,6 @@
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Configuration;
 
 /// <summary>A credential provider that logs in through its own client, changes its token, or fails.</summary>
 public sealed class LoginTests(NodeWithUsers node) : IClassFixture<NodeWithUsers>

@@ -1,6 +1,6 @@
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Retries;
 
 /// <summary>By default a write is numbered in a session, and repeated until its outcome is known.</summary>
 public sealed class SessionTests

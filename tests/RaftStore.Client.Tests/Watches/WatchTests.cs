@@ -1,7 +1,7 @@
 using System.Text;
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Watches;
 
 /// <summary>Watches whose connections break.</summary>
 public sealed class WatchTests

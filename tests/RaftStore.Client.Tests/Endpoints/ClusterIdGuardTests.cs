@@ -1,6 +1,6 @@
 using RaftStore.Client.Tests.Fakes;
 
-namespace RaftStore.Client.Tests;
+namespace RaftStore.Client.Tests.Endpoints;
 
 /// <summary>A client talks to one cluster, whatever its endpoints are.</summary>
 public sealed class ClusterIdGuardTests
