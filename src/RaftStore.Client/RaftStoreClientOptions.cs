@@ -35,7 +35,7 @@ public sealed class RaftStoreClientOptions
     /// provider.</summary>
     public Func<CancellationToken, ValueTask<RaftStoreCredentials>>? CredentialProvider { get; set; }
 
-    /// <summary>A PEM file with the root CAs to trust; null for the system's trust store.</summary>
+    /// <summary>A PEM file with the CAs to trust; null for the system's trust store. An intermediate CA is trusted even without its root.</summary>
     public string? CaFile { get; set; }
 
     /// <summary>A PEM file with the client certificate, followed by its intermediate CAs; null for none.</summary>

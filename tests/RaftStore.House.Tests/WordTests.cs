@@ -57,7 +57,7 @@ public sealed class WordTests
     [Fact]
     public void Source_SkippedCertificateChecks_AreAbsent()
         => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("src/", StringComparison.Ordinal))
-            .Except(["src/RaftStore.Server/Connections/ClientTls.cs", "src/RaftStore.Cluster/Tls/TrustAnchors.cs"]), SkipsCertificates, codeOnly: true));
+            .Except(["src/RaftStore.Server/Connections/ClientTls.cs", "src/RaftStore.Contracts/Tls/TrustAnchors.cs"]), SkipsCertificates, codeOnly: true));
 
     [Fact]
     public void Tests_Sleeping_IsAbsent()

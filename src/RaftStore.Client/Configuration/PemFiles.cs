@@ -1,31 +1,49 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Client;
 
-/// <summary>Builds TLS options from the files that <see cref="RaftStoreClientOptions"/> names.</summary>
+/// <summary>Builds TLS options from PEM files, for the client and for kvctl.</summary>
 internal static class PemFiles
 {
     /// <returns>Null if there are no files.</returns>
     /// <exception cref="ArgumentException">A file is missing or invalid.</exception>
-    public static SslClientAuthenticationOptions? Read(RaftStoreClientOptions options) => (options.CaFile ?? options.CertificateFile) is null ? null : new()
-    {
-        CertificateChainPolicy = options.CaFile is { } authorities ? Load($"CaFile '{authorities}'", () => Trust(authorities)) : null,
-        ClientCertificateContext = options.CertificateFile is { } own
-            ? Load($"CertificateFile '{own}' with KeyFile '{options.KeyFile ?? own}'", () => Identify(own, options.KeyFile)) : null,
-    };
+    public static SslClientAuthenticationOptions? Read(RaftStoreClientOptions options) => Read(options.CaFile, options.CertificateFile, options.KeyFile,
+        e => new ArgumentException($"CaFile '{options.CaFile}' cannot be used: {e.Message}", e),
+        e => new ArgumentException(
+            $"CertificateFile '{options.CertificateFile}' with KeyFile '{options.KeyFile ?? options.CertificateFile}' cannot be used: {e.Message}", e));
 
-    private static X509ChainPolicy Trust(string path)
+    /// <param name="caFile">The CAs to trust; null for the system's trust store.</param>
+    /// <param name="certificateFile">The client certificate, followed by its intermediate CAs; null for none.</param>
+    /// <param name="keyFile">The certificate's key; null if it is in the certificate's file.</param>
+    /// <param name="caError">Creates the exception to throw if the CAs cannot be loaded.</param>
+    /// <param name="certificateError">Creates the exception to throw if the certificate or its key cannot be loaded.</param>
+    /// <returns>Null if there are no files.</returns>
+    public static SslClientAuthenticationOptions? Read(string? caFile, string? certificateFile, string? keyFile, Func<Exception, Exception> caError,
+        Func<Exception, Exception> certificateError)
     {
-        X509ChainPolicy policy = new()
+        if ((caFile ?? certificateFile) is null)
         {
-            TrustMode = X509ChainTrustMode.CustomRootTrust,
-            RevocationMode = X509RevocationMode.NoCheck,
-            DisableCertificateDownloads = true,
-        };
-        policy.CustomTrustStore.ImportFromPemFile(path);
-        return policy.CustomTrustStore.Count > 0 ? policy : throw new CryptographicException("It holds no certificate.");
+            return null;
+        }
+
+        SslClientAuthenticationOptions tls = new();
+        if (caFile is not null)
+        {
+            tls.Trust(Load(() => Authorities(caFile), caError));
+        }
+
+        tls.ClientCertificateContext = certificateFile is null ? null : Load(() => Identify(certificateFile, keyFile), certificateError);
+        return tls;
+    }
+
+    private static X509Certificate2Collection Authorities(string path)
+    {
+        X509Certificate2Collection authorities = [];
+        authorities.ImportFromPemFile(path);
+        return authorities.Count > 0 ? authorities : throw new CryptographicException("it holds no certificate");
     }
 
     private static SslStreamCertificateContext Identify(string path, string? keyPath)
@@ -46,7 +64,7 @@ internal static class PemFiles
         return SslStreamCertificateContext.Create(own, [.. chain.Skip(1)], offline: true);
     }
 
-    private static T Load<T>(string what, Func<T> load)
+    private static T Load<T>(Func<T> load, Func<Exception, Exception> error)
     {
         try
         {
@@ -54,7 +72,7 @@ internal static class PemFiles
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException or CryptographicException)
         {
-            throw new ArgumentException($"{what} cannot be used: {e.Message}", e);
+            throw error(e);
         }
     }
 }

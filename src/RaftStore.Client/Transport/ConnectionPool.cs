@@ -1,5 +1,3 @@
-using System.Net;
-
 namespace RaftStore.Client;
 
 /// <summary>One HTTP handler, and the number of watches and lock waits that use it.</summary>
@@ -14,27 +12,20 @@ internal sealed class ConnectionPool : IDisposable
     /// <param name="maxConnections">The maximum number of HTTP/1.1 connections to each node.</param>
     public ConnectionPool(RaftStoreClientOptions options, int maxConnections)
     {
-        SocketsHttpHandler handler = new()
-        {
-            AllowAutoRedirect = false,
-            UseProxy = false,
-            UseCookies = false,
-            AutomaticDecompression = DecompressionMethods.None,
-            ConnectTimeout = options.ConnectTimeout,
-            MaxConnectionsPerServer = maxConnections,
-            PooledConnectionIdleTimeout = TimeSpan.FromSeconds(60),
-            EnableMultipleHttp2Connections = true,
+        SocketsHttpHandler handler = DirectHandler.Create(options.Tls);
+        handler.ConnectTimeout = options.ConnectTimeout;
+        handler.MaxConnectionsPerServer = maxConnections;
+        handler.PooledConnectionIdleTimeout = TimeSpan.FromSeconds(60);
+        handler.EnableMultipleHttp2Connections = true;
 
-            // Behind a load balancer, HTTP/2 pings are the only way to detect that a shared connection leads to a frozen node.
-            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-            KeepAlivePingDelay = TimeSpan.FromSeconds(1),
-            KeepAlivePingTimeout = TimeSpan.FromSeconds(2),
+        // Behind a load balancer, HTTP/2 pings are the only way to detect that a shared connection leads to a frozen node.
+        handler.KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests;
+        handler.KeepAlivePingDelay = TimeSpan.FromSeconds(1);
+        handler.KeepAlivePingTimeout = TimeSpan.FromSeconds(2);
 
-            // Disable the HTTP handler's own tracing, because its spans would contain key names and would include every probe. HttpTransport adds the trace
-            // headers to each request.
-            ActivityHeadersPropagator = null,
-        };
-        handler.SslOptions = options.Tls ?? handler.SslOptions;
+        // Disable the HTTP handler's own tracing, because its spans would contain key names and would include every probe. HttpTransport adds the trace
+        // headers to each request.
+        handler.ActivityHeadersPropagator = null;
         Http = new HttpMessageInvoker(options.ConfigureHandler?.Invoke(handler) ?? handler);
     }
 

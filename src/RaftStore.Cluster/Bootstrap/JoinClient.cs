@@ -6,6 +6,7 @@ using System.Text.Json;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Contracts;
+using RaftStore.Contracts.Tls;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 

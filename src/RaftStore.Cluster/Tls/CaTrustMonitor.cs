@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Cluster.Tls;
 

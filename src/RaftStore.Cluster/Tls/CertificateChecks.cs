@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using RaftStore.Cluster.Settings;
+using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Cluster.Tls;
 

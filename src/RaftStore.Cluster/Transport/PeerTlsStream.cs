@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using RaftStore.Cluster.Tls;
+using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Cluster.Transport;
 

@@ -8,6 +8,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Tls;
+using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Server.Connections;
 

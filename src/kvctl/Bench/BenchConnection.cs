@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Grpc.Core;
 using Grpc.Net.Client;
+using RaftStore.Client;
 using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Bench;
@@ -34,15 +35,9 @@ internal abstract class BenchConnection : IDisposable
         BenchConnection Open(int number)
         {
             Uri[] order = [.. options.Endpoints.Skip(number % endpoints), .. options.Endpoints.Take(number % endpoints)];
-            var handler = new SocketsHttpHandler
-            {
-                UseProxy = false,
-                UseCookies = false,
-                AllowAutoRedirect = false,
-                SslOptions = options.Tls ?? new(),
-                ConnectCallback = async (_, cancellationToken) =>
-                    await TryConnectAsync(order, cancellationToken) ?? throw new SocketException((int)SocketError.ConnectionRefused),
-            };
+            SocketsHttpHandler handler = DirectHandler.Create(options.Tls);
+            handler.ConnectCallback = async (_, cancellationToken) =>
+                await TryConnectAsync(order, cancellationToken) ?? throw new SocketException((int)SocketError.ConnectionRefused);
             return isEtcd ? new EtcdConnection(order[0], handler, options) : new HttpConnection(order[0], handler, options);
         }
     }

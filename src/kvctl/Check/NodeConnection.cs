@@ -4,6 +4,7 @@ using System.Net.Http.Headers;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Text.Json.Serialization.Metadata;
+using RaftStore.Client;
 using RaftStore.Contracts;
 using RaftStore.Verification.Operations;
 
@@ -22,8 +23,8 @@ internal sealed class NodeConnection : IDisposable
     {
         Node = node;
         _clock = clock;
-        var handler = new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false, ConnectTimeout = timeout };
-        handler.SslOptions = tls ?? handler.SslOptions;
+        SocketsHttpHandler handler = DirectHandler.Create(tls);
+        handler.ConnectTimeout = timeout;
         _http = new HttpClient(handler) { BaseAddress = node.Endpoint, Timeout = timeout };
         _http.DefaultRequestHeaders.Authorization = authorization;
     }

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Text.Json.Serialization.Metadata;
+using RaftStore.Client;
 using RaftStore.Kvctl.Sessions;
 
 namespace RaftStore.Kvctl.Doctor;
@@ -26,7 +27,7 @@ internal sealed class NodeDiagnosticsClient(Session session) : IDisposable
     /// <summary>The size limit of a response. The largest response, the metrics, is far below 1 MiB.</summary>
     private const int MaxResponseBytes = 16 << 20;
 
-    private readonly HttpClient _http = new(new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false, SslOptions = session.Tls ?? new() })
+    private readonly HttpClient _http = new(DirectHandler.Create(session.Tls))
     {
         Timeout = session.Timeout,
         MaxResponseContentBufferSize = MaxResponseBytes,

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
+using RaftStore.Client;
 using RaftStore.Kvctl.Sessions;
 
 namespace RaftStore.Kvctl.LocalCluster;
@@ -181,11 +182,8 @@ internal sealed class NodeSupervisor(ClusterContext context)
         return server.EndsWith(".dll", StringComparison.Ordinal) ? ["dotnet", server] : [server];
     }
 
-    private HttpClient CreateHttpClient()
-    {
-        var handler = new SocketsHttpHandler { UseProxy = false, SslOptions = TlsFiles.Read(("the CA", "", ""), _cluster.CaFile, null, null) ?? new() };
-        return new HttpClient(handler) { Timeout = ProbeTimeout };
-    }
+    private HttpClient CreateHttpClient() =>
+        new(DirectHandler.Create(TlsFiles.Read(("the CA", "", ""), _cluster.CaFile, null, null))) { Timeout = ProbeTimeout };
 
     /// <summary>Sends a GET to a node. Returns null if no response comes in time.</summary>
     private async Task<HttpResponseMessage?> ProbeAsync(HttpClient http, int node, string path)

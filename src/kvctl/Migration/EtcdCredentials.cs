@@ -1,5 +1,6 @@
 using System.Net.Security;
 using Grpc.Net.Client;
+using RaftStore.Client;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -47,14 +48,9 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
     /// <summary>Creates a channel that connects on first use.</summary>
     public GrpcChannel Connect(Uri endpoint)
     {
-        var handler = new SocketsHttpHandler
-        {
-            UseProxy = false,
-            EnableMultipleHttp2Connections = true,
-            KeepAlivePingDelay = PingDelay,
-            KeepAlivePingTimeout = PingDelay,
-        };
-        handler.SslOptions = Tls ?? handler.SslOptions;
+        SocketsHttpHandler handler = DirectHandler.Create(Tls);
+        handler.EnableMultipleHttp2Connections = true;
+        handler.KeepAlivePingDelay = handler.KeepAlivePingTimeout = PingDelay;
         return GrpcChannel.ForAddress(
             endpoint, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = MaxResponseBytes });
     }

@@ -2,6 +2,7 @@ using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using RaftStore.Cluster.Tls;
+using RaftStore.Contracts.Tls;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 

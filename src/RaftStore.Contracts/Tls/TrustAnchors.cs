@@ -1,14 +1,14 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 
-namespace RaftStore.Cluster.Tls;
+namespace RaftStore.Contracts.Tls;
 
 /// <summary>Trusts every CA in a file, as etcd does. An intermediate CA is trusted even without its root, because cert-manager and Vault often omit the root.
-/// By default .NET trusts only roots. Both the server and kvctl use this class.</summary>
+/// By default .NET trusts only roots. The server and its clients share this rule.</summary>
 public static class TrustAnchors
 {
     /// <summary>The errors of a chain that leads to no trusted CA.</summary>
-    internal const X509ChainStatusFlags UnknownCa = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
+    public const X509ChainStatusFlags UnknownCa = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
 
     /// <summary>A policy that builds chains up to these CAs, and never downloads certificates.</summary>
     public static X509ChainPolicy PolicyFor(X509Certificate2Collection authorities)
