@@ -23,13 +23,8 @@ internal static class TopCommand
 
     public static Command Create()
     {
-        var interval = new Option<string>("--interval")
-        {
-            Description = "How often to poll the members, such as 500ms or 5s.",
-            HelpName = "DURATION",
-            DefaultValueFactory = _ => "1s",
-        };
-        var count = new Option<int?>("--count") { Description = "Stop after this many tables. Default: run until you press Ctrl-C.", HelpName = "N" };
+        var interval = new DurationOption("--interval", "How often to poll the members, such as 500ms or 5s.", "1s");
+        var count = new NumberOption<int>("--count", "Stop after this many tables. Default: run until you press Ctrl-C.") { Min = 1 };
         var command = new Command("top", "Shows every member's load, and keeps it up to date until you press Ctrl-C: writes per second, how far it is behind "
             + "the leader, how long its disk takes to sync the log, its resident memory, keys, and the size of their data. Below the "
             + "table, it names the clients whose requests wait in an overloaded member's fair queues.")
@@ -43,13 +38,8 @@ internal static class TopCommand
                 throw new UsageException("top has no JSON; use kvctl status -o json, or /metrics");
             }
 
-            int tables = session.Parsed.GetValue(count) ?? int.MaxValue;
-            if (tables < 1)
-            {
-                throw new UsageException($"--count must be at least 1, not {tables}");
-            }
-
-            TimeSpan pause = Durations.Parse("--interval", session.Parsed.GetValue(interval)!);
+            int tables = count.GetValue(session) ?? int.MaxValue;
+            TimeSpan pause = interval.GetRequiredValue(session);
             try
             {
                 return await ShowAsync(session, pause, tables, cancellationToken);

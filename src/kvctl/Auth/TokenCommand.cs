@@ -39,11 +39,11 @@ internal static class TokenCommand
     {
         var name = new Argument<string>("NAME") { Description = "The token's name." };
         var roles = new Option<string[]>("--role") { Description = "A role; may be given several times.", HelpName = "ROLE" };
-        var ttl = new Option<string?>("--ttl") { Description = "The time to live, such as 720h. Default: no expiry.", HelpName = "DURATION" };
+        DurationOption ttl = SharedOptions.Ttl("DURATION", "The time to live, such as 720h. Default: no expiry.");
         var command = new Command("create", "Creates a token and prints it. It cannot be shown again.") { name, roles, ttl };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            TimeSpan? life = session.Parsed.GetValue(ttl) is { } text ? Durations.Parse("--ttl", text, Durations.MaxTtlHours) : null;
+            TimeSpan? life = ttl.GetValue(session);
             TokenInfo made = await session.Client.Auth.MakeTokenAsync(
                 session.Parsed.GetValue(name)!, session.Parsed.GetValue(roles) ?? [], life, cancellationToken);
             session.Print(session.IsJson ? ToJson(made) : made.Token + "\n");

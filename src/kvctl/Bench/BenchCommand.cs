@@ -24,20 +24,28 @@ internal static class BenchCommand
             Description = "put: writes · get: linearizable reads · stale: stale reads · mixed: writes and linearizable reads",
             HelpName = "put|get|stale|mixed",
         };
-        Option<string> clients = Option("--clients", "N,…", "1,16,64,256",
+        Option<string> clients = SharedOptions.Text("--clients", "N,…", "1,16,64,256",
             "How many clients to run; several numbers give several runs. A client sends one request at a time on its own connection "
             + "(etcd: about 20 share one).");
-        Option<string> duration = Option("--duration", "DURATION", "10s", "How long to measure each run.");
-        Option<string> warmup = Option("--warmup", "DURATION", "2s", "How long to run before measuring.");
-        Option<int> valueSize = Option("--value-size", "BYTES", 256, "The size of each value.");
-        Option<long?> keys = Option<long?>("--keys", "N", null, "The number of keys; 0 gives every write a new key. Default: 0 for put, else 10000.");
-        Option<int> reads = Option("--reads", "PERCENT", 50, "The percentage of reads in a mixed workload.");
+        var duration = new DurationOption("--duration", "How long to measure each run.", "10s");
+        var warmup = new DurationOption("--warmup", "How long to run before measuring.", "2s") { AllowsZero = true };
+        var valueSize = new NumberOption<int>("--value-size", "The size of each value.", 256) { HelpName = "BYTES", Max = MaxValueBytes };
+        var keys = new Option<long?>("--keys")
+        {
+            Description = "The number of keys; 0 gives every write a new key. Default: 0 for put, else 10000.",
+            HelpName = "N",
+        };
+        var reads = new NumberOption<int>("--reads", "The percentage of reads in a mixed workload.", 50) { HelpName = "PERCENT", Max = 100 };
         var skipPreload = new Option<bool>("--skip-preload") { Description = "Do not write the keys first, because an earlier run did." };
-        Option<string> target = Option("--target", "raftstore|etcd|null", "raftstore",
+        Option<string> target = SharedOptions.Text("--target", "raftstore|etcd|null", "raftstore",
             "raftstore; etcd: over gRPC, by default at 127.0.0.1:2379; null: an empty endpoint, by default at 127.0.0.1:7480.");
-        Option<string?> pids = Option<string?>("--pids", "PID,…", null, "Server processes on this machine. Prints the CPU time they use per operation.");
-        Option<int> seed = Option("--seed", "N", 1, "The seed for the keys and values.");
-        Option<int?> threads = Option<int?>("--threads", "N", null, "The thread limit of the load generator. Default: about one per core.");
+        var pids = new Option<string?>("--pids")
+        {
+            Description = "Server processes on this machine. Prints the CPU time they use per operation.",
+            HelpName = "PID,…",
+        };
+        var seed = new NumberOption<int>("--seed", "The seed for the keys and values.", 1) { Min = int.MinValue };
+        var threads = new NumberOption<int>("--threads", "The thread limit of the load generator. Default: about one per core.") { Min = 1, Max = 64 };
         var command = new Command("bench", "Measures throughput and latency. A narrow terminal gets fewer columns; -o json has everything. "
             + $"Its keys begin with {RequestGenerator.KeyPrefix}; remove them with kvctl del --prefix {RequestGenerator.KeyPrefix}")
         {
@@ -57,29 +65,18 @@ internal static class BenchCommand
                 Authorization = session.Authorization,
                 Tls = session.Tls,
                 Clients = ParseNumbers("--clients", parsed.GetValue(clients)!, MaxClients),
-                Duration = Durations.Parse("--duration", parsed.GetValue(duration)!),
-                Warmup = parsed.GetValue(warmup) is "0" or "0s" ? TimeSpan.Zero : Durations.Parse("--warmup", parsed.GetValue(warmup)!),
-                ValueBytes = InRange("--value-size", parsed.GetValue(valueSize), 0, MaxValueBytes),
-                Keys = InRange("--keys", keyCount, benchWorkload == BenchWorkload.Put ? 0 : 1, 1_000_000_000_000),
-                ReadPercent = InRange("--reads", parsed.GetValue(reads), 0, 100),
+                Duration = duration.GetRequiredValue(session),
+                Warmup = warmup.GetRequiredValue(session),
+                ValueBytes = valueSize.GetRequiredValue(session),
+                Keys = Numbers.InRange<long>(keys.Name, keyCount, benchWorkload == BenchWorkload.Put ? 0 : 1, 1_000_000_000_000),
+                ReadPercent = reads.GetRequiredValue(session),
                 SkipsPreload = parsed.GetValue(skipPreload),
-                Seed = parsed.GetValue(seed),
-                Threads = parsed.GetValue(threads) is { } count ? InRange("--threads", count, 1, 64) : null,
+                Seed = seed.GetRequiredValue(session),
+                Threads = threads.GetValue(session),
                 Pids = parsed.GetValue(pids) is { } list ? ParsePids(list) : [],
             }, cancellationToken);
         });
         return command;
-    }
-
-    private static Option<T> Option<T>(string name, string helpName, T defaultValue, string description)
-    {
-        var option = new Option<T>(name) { HelpName = helpName, Description = description };
-        if (defaultValue is not null)
-        {
-            option.DefaultValueFactory = _ => defaultValue;
-        }
-
-        return option;
     }
 
     private static async Task<int> RunAsync(Session session, BenchOptions options, CancellationToken cancellationToken)
@@ -212,8 +209,4 @@ internal static class BenchCommand
         return pids.Find(pid => BenchRun.CpuTime(pid) is null) is > 0 and var missing
             ? throw new UsageException($"--pids: there is no process {missing} on this machine") : pids;
     }
-
-    private static T InRange<T>(string option, T value, T min, T max)
-        where T : IComparable<T> =>
-        value.CompareTo(min) >= 0 && value.CompareTo(max) <= 0 ? value : throw new UsageException($"{option} {value} is not between {min} and {max}");
 }

@@ -11,27 +11,28 @@ internal static class CheckCommand
 
     public static Command Create()
     {
-        var duration = Option("--duration", "DURATION", "30s", "How long the clients run.");
+        var duration = new DurationOption("--duration", "How long the clients run.", "30s");
         var chaos = new Option<string?>("--chaos")
         {
             Description = "Faults to inject: flood, kill, failover, pause, zonekill, partition, oneway, delay, grey, stall, reset, zone. The last seven need "
                 + "--enable-fault-injection. zone and zonekill cut off or kill each zone in turn. grey delays the leader's links.",
             HelpName = "FAULT,…",
         };
-        var script = Option(
+        Option<string> script = SharedOptions.Text(
             "--cluster-script",
             "FILE",
             DefaultScript,
             "The script that kill, failover, pause and zonekill use. It is called with kill, start, pause or resume, and a node's name.");
         var seed = new Option<int?>("--seed") { Description = "The seed for the random choices. Default: a new one each time.", HelpName = "N" };
-        var clients = Option("--clients", "N", 64, "Number of clients. Each has one request at a time.");
-        var keys = Option("--keys", "N", 10, "Number of keys that are written repeatedly.");
-        var rate = Option("--rate", "N", 0, "The maximum requests per second; 0 for no limit.");
-        var maxOperations = Option(
-            "--max-operations", "N", CheckRunOptions.DefaultMaxOperations, "End the run after this many operations. Each takes about 300 bytes of memory.");
-        var requestTimeout = Option(
-            "--request-timeout", "DURATION", "2s", "How long a client waits for a response. After that, the outcome of a write is unknown.");
-        var report = Option("--report", "FILE", "check-report.html", "The HTML report to write.");
+        var clients = new NumberOption<int>("--clients", "Number of clients. Each has one request at a time.", 64) { Min = 1, Max = 1000 };
+        var keys = new NumberOption<int>("--keys", "Number of keys that are written repeatedly.", 10) { Min = 1, Max = 1000 };
+        var rate = new NumberOption<int>("--rate", "The maximum requests per second; 0 for no limit.", 0) { Max = 1_000_000 };
+        var maxOperations = new NumberOption<int>(
+            "--max-operations", "End the run after this many operations. Each takes about 300 bytes of memory.", CheckRunOptions.DefaultMaxOperations)
+        { Min = 1, Max = 1_000_000_000 };
+        var requestTimeout = new DurationOption(
+            "--request-timeout", "How long a client waits for a response. After that, the outcome of a write is unknown.", "2s");
+        Option<string> report = SharedOptions.Text("--report", "FILE", "check-report.html", "The HTML report to write.");
         var keep = new Option<bool>("--keep-keys") { Description = "Keep the keys that the check wrote under check/." };
         var mirror = new Option<string?>("--mirror-to")
         {
@@ -49,16 +50,16 @@ internal static class CheckCommand
             ParseResult parsed = session.Parsed;
             var checkOptions = new CheckRunOptions
             {
-                Duration = Durations.Parse("--duration", parsed.GetValue(duration)!),
+                Duration = duration.GetRequiredValue(session),
                 Tls = session.Tls,
                 Authorization = session.Authorization,
                 Faults = ParseFaults(parsed.GetValue(chaos)),
                 Seed = parsed.GetValue(seed) ?? Random.Shared.Next(1, 1_000_000),
-                Clients = InRange("--clients", parsed.GetValue(clients), 1, 1000),
-                Keys = InRange("--keys", parsed.GetValue(keys), 1, 1000),
-                Rate = InRange("--rate", parsed.GetValue(rate), 0, 1_000_000),
-                MaxOperations = InRange("--max-operations", parsed.GetValue(maxOperations), 1, 1_000_000_000),
-                RequestTimeout = Durations.Parse("--request-timeout", parsed.GetValue(requestTimeout)!),
+                Clients = clients.GetRequiredValue(session),
+                Keys = keys.GetRequiredValue(session),
+                Rate = rate.GetRequiredValue(session),
+                MaxOperations = maxOperations.GetRequiredValue(session),
+                RequestTimeout = requestTimeout.GetRequiredValue(session),
                 ReportPath = parsed.GetValue(report)!,
                 KeepsKeys = parsed.GetValue(keep),
                 MirrorTo = parsed.GetValue(mirror) is { } other ? GlobalOptions.ParseEndpoints(mirror.Name, other) : [],
@@ -70,9 +71,6 @@ internal static class CheckCommand
         });
         return command;
     }
-
-    private static Option<T> Option<T>(string name, string helpName, T defaultValue, string description) =>
-        new(name) { Description = description, HelpName = helpName, DefaultValueFactory = _ => defaultValue };
 
     private static async Task<int> RunAsync(Session session, CheckRunOptions options, CancellationToken cancellationToken)
     {
@@ -196,7 +194,4 @@ internal static class CheckCommand
             throw new UsageException($"--report '{path}' cannot be written: {FileErrors.Of(path, exception)}");
         }
     }
-
-    private static int InRange(string option, int value, int min, int max) =>
-        value >= min && value <= max ? value : throw new UsageException($"{option} {value} is not between {min} and {max}");
 }

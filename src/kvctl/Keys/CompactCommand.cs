@@ -15,12 +15,7 @@ internal static class CompactCommand
         command.Aliases.Add("compaction");
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            long target = session.Parsed.GetValue(revision);
-            if (target < 0)
-            {
-                throw new UsageException($"REV must be at least 0, not {target}");
-            }
-
+            long target = Numbers.InRange(revision.Name, session.Parsed.GetValue(revision), min: 0L);
             long present;
             try
             {
@@ -29,7 +24,7 @@ internal static class CompactCommand
             catch (RaftStoreException e) when (e.Status == 410)
             {
                 // The revision is already compacted, perhaps by an earlier run of this command.
-                session.Print(session.IsJson ? Json.Write(json => json.WriteBoolean("alreadyCompacted", true)) + "\n"
+                session.Print(session.IsJson ? Json.Line(new(AlreadyCompacted: true), KeysJson.Default.CompactOutput)
                     : string.Create(CultureInfo.InvariantCulture, $"the history before revision {target} was dropped already\n"));
                 return ExitCode.Ok;
             }

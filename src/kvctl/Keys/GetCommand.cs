@@ -13,51 +13,28 @@ internal static class GetCommand
     {
         var key = new Argument<string>("KEY") { Description = "The key." };
         var meta = new Option<bool>("--meta") { Description = "Print the key's revisions, version and size instead of its value." };
-        var revision = new Option<long?>("--revision") { Description = "Read the value as of this revision of the store.", HelpName = "N" };
-        var minRevision = new Option<long?>(
-            "--min-revision")
-        { Description = "Wait until the serving node has this revision, such as the one of your last write.", HelpName = "N" };
-        var maxStaleness = new Option<string?>(
-            "--max-staleness")
-        {
-            Description = "With --consistency stale: skip nodes that may be further behind than this, such as 2s.",
-            HelpName = "DURATION"
-        };
+        NumberOption<long> revision = SharedOptions.Revision("Read the value as of this revision of the store.");
+        var minRevision = new NumberOption<long>("--min-revision", "Wait until the serving node has this revision, such as the one of your last write.");
+        var maxStaleness = new DurationOption("--max-staleness", "With --consistency stale: skip nodes that may be further behind than this, such as 2s.");
         var command = new Command("get", "Prints the value of a key, byte for byte. On a terminal, control characters are escaped.") { key, meta, revision,
             minRevision, maxStaleness };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
-            ReadOptions read = Options(session, session.Parsed.GetValue(revision), session.Parsed.GetValue(minRevision) ?? 0,
-                session.Parsed.GetValue(maxStaleness));
+            if (session.Parsed.GetValue(maxStaleness) is not null && session.Consistency != ReadConsistency.Stale)
+            {
+                throw new UsageException("--max-staleness goes with --consistency stale; a linearizable read is never stale");
+            }
+
+            ReadOptions read = new()
+            {
+                Consistency = session.Consistency,
+                Revision = revision.GetValue(session),
+                MinRevision = minRevision.GetValue(session) ?? 0,
+                MaxStaleness = maxStaleness.GetValue(session),
+            };
             return RunAsync(session, session.Parsed.GetValue(key)!, read, session.Parsed.GetValue(meta), cancellationToken);
         });
         return command;
-    }
-
-    private static ReadOptions Options(Session session, long? revision, long minRevision, string? maxStaleness)
-    {
-        if (revision < 0)
-        {
-            throw new UsageException($"--revision must be at least 0, not {revision}");
-        }
-
-        if (minRevision < 0)
-        {
-            throw new UsageException($"--min-revision must be at least 0, not {minRevision}");
-        }
-
-        if (maxStaleness is not null && session.Consistency != ReadConsistency.Stale)
-        {
-            throw new UsageException("--max-staleness goes with --consistency stale; a linearizable read is never stale");
-        }
-
-        return new ReadOptions
-        {
-            Consistency = session.Consistency,
-            Revision = revision,
-            MinRevision = minRevision,
-            MaxStaleness = maxStaleness is null ? null : Durations.Parse("--max-staleness", maxStaleness),
-        };
     }
 
     private static async Task<int> RunAsync(Session session, string key, ReadOptions options, bool isMeta, CancellationToken cancellationToken)
@@ -89,13 +66,9 @@ internal static class GetCommand
 
         if (session.IsJson)
         {
-            session.Print(Json.Write(json =>
-            {
-                Json.WriteItem(json, item);
-                json.WriteNumber("revision", result.Revision);
-                Json.WriteOptional(json, "node", result.Node);
-                Json.WriteOptional(json, "stalenessMs", (long?)result.Staleness?.TotalMilliseconds);
-            }) + "\n");
+            long? stalenessMs = (long?)result.Staleness?.TotalMilliseconds;
+            ItemOutput output = ItemOutput.Of(item) with { Revision = result.Revision, Node = result.Node, StalenessMs = stalenessMs };
+            session.Print(Json.Line(output, KeysJson.Default.ItemOutput));
         }
         else if (isMeta)
         {

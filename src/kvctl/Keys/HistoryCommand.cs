@@ -11,7 +11,7 @@ internal static class HistoryCommand
     public static Command Create()
     {
         var key = new Argument<string>("KEY") { Description = "The key." };
-        var limit = new Option<long?>("--limit") { Description = "Stop after this many lines.", HelpName = "N" };
+        NumberOption<long> limit = SharedOptions.Limit("Stop after this many lines.");
         var command = new Command(
             "history",
             "Prints the past values of a key, newest first. Each line is a revision, a version and the value, or a revision and 'deleted'.")
@@ -20,12 +20,7 @@ internal static class HistoryCommand
         };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
-            long limitValue = session.Parsed.GetValue(limit) ?? long.MaxValue;
-            if (limitValue < 1)
-            {
-                throw new UsageException($"--limit must be at least 1, not {limitValue}");
-            }
-
+            long limitValue = limit.GetValue(session) ?? long.MaxValue;
             string name = session.Parsed.GetValue(key)!;
             IAsyncEnumerable<HistoryEntry> steps = WalkAsync(session, Session.KeyBytes("key", name), cancellationToken);
             return session.IsJson ? PrintJsonAsync(session, steps, limitValue) : PrintTextAsync(session, steps, limitValue, name);
@@ -77,18 +72,15 @@ internal static class HistoryCommand
                 break;
             }
 
-            json.WriteStartObject();
             if (step.Item is { } item)
             {
-                Json.WriteItem(json, item);
+                Json.Append(json, ItemOutput.Of(item), KeysJson.Default.ItemOutput);
             }
             else
             {
-                json.WriteNumber("modRevision", step.DeletedRevision);
-                json.WriteBoolean("deleted", true);
+                Json.Append(json, new(step.DeletedRevision), KeysJson.Default.DeletionOutput);
             }
 
-            json.WriteEndObject();
             await json.FlushAsync();
             if (++count == limit)
             {

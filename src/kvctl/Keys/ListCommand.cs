@@ -14,10 +14,10 @@ internal static class ListCommand
         var start = new Option<string?>("--start") { Description = "Begin with this key, or the next one after it.", HelpName = "KEY" };
         var end = new Option<string?>("--end") { Description = "Stop before this key.", HelpName = "KEY" };
         var reverse = new Option<bool>("--reverse") { Description = "List the last key first." };
-        var limit = new Option<long?>("--limit") { Description = "Stop after this many keys.", HelpName = "N" };
+        NumberOption<long> limit = SharedOptions.Limit("Stop after this many keys.");
         var keysOnly = new Option<bool>("--keys-only") { Description = "Leave out the values." };
         var count = new Option<bool>("--count") { Description = "Print only how many keys there are." };
-        var revision = new Option<long?>("--revision") { Description = "List the keys as of this revision of the store.", HelpName = "N" };
+        NumberOption<long> revision = SharedOptions.Revision("List the keys as of this revision of the store.");
         var command = new Command(
             "list",
             "Lists keys and values in byte order, all as of one revision. Each line is a key, a tab and its value, with control characters escaped.")
@@ -28,13 +28,7 @@ internal static class ListCommand
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
             ParseResult parsed = session.Parsed;
-            long? limitValue = parsed.GetValue(limit);
-            long? past = parsed.GetValue(revision);
-            if (limitValue < 1 || past < 0)
-            {
-                throw new UsageException(past < 0 ? $"--revision must be at least 0, not {past}" : $"--limit must be at least 1, not {limitValue}");
-            }
-
+            (long? past, long? limitValue) = (revision.GetValue(session), limit.GetValue(session));
             KeyRange range = Range(session, parsed.GetValue(prefix), parsed.GetValue(prefixOption), parsed.GetValue(start), parsed.GetValue(end));
             var options = new ListOptions
             {
@@ -82,7 +76,7 @@ internal static class ListCommand
     private static async Task<int> CountAsync(Session session, KeyRange range, long? revision, CancellationToken cancellationToken)
     {
         long count = await session.Client.CountAsync(range, new ListOptions { Consistency = session.Consistency, Revision = revision }, cancellationToken);
-        session.Print((session.IsJson ? Json.Write(json => json.WriteNumber("count", count)) : count.ToString(CultureInfo.InvariantCulture)) + "\n");
+        session.Print((session.IsJson ? Json.Serialize(new(count), KeysJson.Default.CountOutput) : count.ToString(CultureInfo.InvariantCulture)) + "\n");
         return ExitCode.Ok;
     }
 
@@ -125,9 +119,7 @@ internal static class ListCommand
 
             foreach (StoreEntry item in page.Entries)
             {
-                json.WriteStartObject();
-                Json.WriteItem(json, item, withValue: !options.KeysOnly);
-                json.WriteEndObject();
+                Json.Append(json, ItemOutput.Of(item, withValue: !options.KeysOnly), KeysJson.Default.ItemOutput);
                 count++;
             }
 

@@ -22,7 +22,7 @@ internal static class PutCommand
         { Description = "Only if this revision was the last to change the key; 0: only if the key does not exist.", HelpName = "N" };
         var ifAbsent = new Option<bool>("--if-absent") { Description = "Only if the key does not exist." };
         var prev = new Option<bool>("--prev") { Description = "Print the value that was replaced." };
-        var ttl = new Option<string?>("--ttl") { Description = "Delete the key after this time, such as 30s, unless it is written again.", HelpName = "TIME" };
+        DurationOption ttl = SharedOptions.Ttl("TIME", "Delete the key after this time, such as 30s, unless it is written again.");
         var lease = new Option<long?>("--lease") { Description = "Delete the key when this lease ends; see lease grant.", HelpName = "ID" };
         var once = new Option<string?>("--idempotency-key")
         {
@@ -54,7 +54,7 @@ internal static class PutCommand
             {
                 Condition = condition,
                 WithPrevious = session.Parsed.GetValue(prev),
-                Ttl = session.Parsed.GetValue(ttl) is { } time ? Durations.Parse("--ttl", time, Durations.MaxTtlHours) : null,
+                Ttl = ttl.GetValue(session),
                 IdempotencyKey = session.Parsed.GetValue(once),
                 Lease = session.Parsed.GetValue(lease) is { } id ? LeaseCommand.CheckId("--lease", id) : null,
             };
@@ -83,32 +83,20 @@ internal static class PutCommand
         (null, false) => WriteCondition.None,
     };
 
+    private static string ToJson(PutOptions options, PutResult result) => result switch
+    {
+        { Applied: false } => Json.Line(new(Applied: false, result.Revision, Version: null, result.CurrentModRevision), KeysJson.Default.PutOutput),
+        _ when options.WithPrevious => Json.Line(
+            new(Applied: true, result.Revision, result.Version, result.Previous is { } previous ? ItemOutput.Of(previous) : null),
+            KeysJson.Default.PutWithPrevOutput),
+        _ => Json.Line(new(Applied: true, result.Revision, result.Version, CurrentModRevision: null), KeysJson.Default.PutOutput),
+    };
+
     private static int Report(Session session, PutOptions options, PutResult result)
     {
         if (session.IsJson)
         {
-            session.Print(Json.Write(json =>
-            {
-                json.WriteBoolean("applied", result.Applied);
-                json.WriteNumber("revision", result.Revision);
-                if (!result.Applied)
-                {
-                    Json.WriteOptional(json, "currentModRevision", result.CurrentModRevision);
-                    return;
-                }
-
-                json.WriteNumber("version", result.Version);
-                if (options.WithPrevious && result.Previous is { } previous)
-                {
-                    json.WriteStartObject("prev");
-                    Json.WriteItem(json, previous);
-                    json.WriteEndObject();
-                }
-                else if (options.WithPrevious)
-                {
-                    json.WriteNull("prev");
-                }
-            }) + "\n");
+            session.Print(ToJson(options, result));
         }
         else if (result.Applied)
         {

@@ -11,7 +11,7 @@ internal static class WatchCommand
     {
         var key = new Argument<string?>("KEY") { Description = "The key.", Arity = ArgumentArity.ZeroOrOne };
         var prefix = new Option<string?>("--prefix") { Description = "Watch all keys that begin with this instead; \"\" is every key.", HelpName = "P" };
-        var from = new Option<long?>("--from-revision") { Description = "Begin with the changes of this revision. Default: the next ones.", HelpName = "N" };
+        var from = new NumberOption<long>("--from-revision", "Begin with the changes of this revision. Default: the next ones.") { Min = 1 };
         var command = new Command(
             "watch",
             "Prints every change of a key, or of all keys with a prefix, until you press Ctrl-C. Each line is the revision, 'put', 'delete' or 'expire', the "
@@ -22,12 +22,7 @@ internal static class WatchCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             (string? name, string? common) = (session.Parsed.GetValue(key), session.Parsed.GetValue(prefix));
-            WatchOptions wanted = new() { FromRevision = session.Parsed.GetValue(from) };
-            if (wanted.FromRevision < 1)
-            {
-                throw new UsageException($"--from-revision must be at least 1, not {wanted.FromRevision}");
-            }
-
+            WatchOptions wanted = new() { FromRevision = from.GetValue(session) };
             IAsyncEnumerable<WatchUpdate> updates = (name, common) switch
             {
                 ({ }, null) => session.Client.WatchAsync(Session.KeyBytes("key", name), wanted, cancellationToken),
@@ -81,20 +76,8 @@ internal static class WatchCommand
         return text.ToString();
     }
 
-    private static string ToJson(WatchUpdate update) => Json.Write(json =>
-    {
-        json.WriteNumber("revision", update.Revision);
-        json.WriteStartArray("events");
-        foreach (KeyChange change in update.Changes)
-        {
-            json.WriteStartObject();
-            json.WriteString("type", Name(change.Kind));
-            json.WriteStartObject("item");
-            Json.WriteItem(json, change.Entry, withValue: change.Kind == KeyChangeKind.Put);
-            json.WriteEndObject();
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-    }) + "\n";
+    private static string ToJson(WatchUpdate update) => Json.Line(
+        new(update.Revision, update.Changes.Select(change =>
+            new EventOutput(Name(change.Kind), ItemOutput.Of(change.Entry, withValue: change.Kind == KeyChangeKind.Put)))),
+        KeysJson.Default.WatchOutput);
 }

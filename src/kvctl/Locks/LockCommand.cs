@@ -22,7 +22,7 @@ internal static class LockCommand
     {
         var name = new Argument<string>("NAME") { Description = "The lock's name." };
         var program = new Argument<string[]>("COMMAND") { Description = "Runs while the lock is held.", Arity = ArgumentArity.ZeroOrMore };
-        (Option<string> ttl, Option<string?> wait) = CreateOptions();
+        (DurationOption ttl, DurationOption wait) = CreateOptions();
         var command = new Command(
             "lock",
             "Waits for a lock and holds it while COMMAND runs, or until you press Ctrl-C. Returns COMMAND's exit code, or 127 if it "
@@ -47,7 +47,7 @@ internal static class LockCommand
     {
         var name = new Argument<string>("NAME") { Description = "The election's name. The winner's value is in the key with this name." };
         var value = new Argument<string>("VALUE") { Description = "What others should see if this process wins, such as its address." };
-        (Option<string> ttl, Option<string?> wait) = CreateOptions();
+        (DurationOption ttl, DurationOption wait) = CreateOptions();
         var command = new Command(
             "elect",
             "Campaigns in an election. Once elected, it writes VALUE to the key NAME, and stays elected until you press Ctrl-C. Others can read or "
@@ -72,21 +72,16 @@ internal static class LockCommand
         return command;
     }
 
-    private static (Option<string> Ttl, Option<string?> Wait) CreateOptions() =>
+    private static (DurationOption Ttl, DurationOption Wait) CreateOptions() =>
     (
-        new Option<string>("--ttl")
-        {
-            Description = "The lease's time to live: how soon the lock is released if this process dies or hangs.",
-            HelpName = "TIME",
-            DefaultValueFactory = _ => "10s",
-        },
-        new Option<string?>("--wait") { Description = "Give up after this time, with exit code 1. Default: never.", HelpName = "TIME" });
+        new("--ttl", "The lease's time to live: how soon the lock is released if this process dies or hangs.", "10s") { HelpName = "TIME" },
+        new("--wait", "Give up after this time, with exit code 1. Default: never.") { HelpName = "TIME", AllowsZero = true });
 
     private static async Task<ILockHandle?> AcquireAsync(
-        Session session, string name, Option<string> ttl, Option<string?> wait, CancellationToken cancellationToken)
+        Session session, string name, DurationOption ttl, DurationOption wait, CancellationToken cancellationToken)
     {
-        TimeSpan lifetime = Durations.Parse("--ttl", session.Parsed.GetValue(ttl)!);
-        TimeSpan? limit = session.Parsed.GetValue(wait) is { } text ? (text is "0" or "0s" ? TimeSpan.Zero : Durations.Parse("--wait", text)) : null;
+        TimeSpan lifetime = ttl.GetRequiredValue(session);
+        TimeSpan? limit = wait.GetValue(session);
         if (name is "" or "." or "..")
         {
             throw new UsageException($"'{name}' is not a valid name");

@@ -1,4 +1,5 @@
 using RaftStore.Client;
+using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -30,7 +31,7 @@ internal static class ExportCommand
             IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(range, new ListOptions { Consistency = session.Consistency }, cancellationToken);
             await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
             {
-                session.Io.Output.Write(Encoding.UTF8.GetBytes(Json.Write(json => Json.WritePair(json, item.Key.Span, item.Value.Span)) + "\n"));
+                session.Io.Output.Write(Encoding.UTF8.GetBytes(Json.Line(PairOutput.Of(item), KeysJson.Default.PairOutput)));
                 keys++;
                 if (Environment.TickCount64 >= nextProgressMs)
                 {

@@ -106,21 +106,18 @@ internal sealed class MirrorCommand
 
     private Command CreateStatus()
     {
-        var maxLag = new Option<string?>("--max-lag") { Description = "Exit with 6 unless the copy is consistent and this recent.", HelpName = "DURATION" };
-        var wait = new Option<string?>("--wait")
-        {
-            Description = "First wait up to this long until the copy has every write that the source has acknowledged so far; else exit with 6. Needs --from.",
-            HelpName = "DURATION",
-        };
+        var maxLag = new DurationOption("--max-lag", "Exit with 6 unless the copy is consistent and this recent.");
+        var wait = new DurationOption(
+            "--wait", "First wait up to this long until the copy has every write that the source has acknowledged so far; else exit with 6. Needs --from.");
         var command = new Command("status", "Shows a mirror's state and lag, from any machine. It reads the checkpoint in the destination. With --from, it "
             + "also reads the source's revision. Exits with 1 if the prefix is not mirrored, and with 6 if the copy has diverged.")
         { maxLag, wait };
         return Handle(command, async (session, source, destination, cancellationToken) =>
         {
-            TimeSpan? limit = session.Parsed.GetValue(maxLag) is { } lag ? Durations.Parse(maxLag.Name, lag) : null;
-            if (session.Parsed.GetValue(wait) is { } time)
+            TimeSpan? limit = maxLag.GetValue(session);
+            if (wait.GetValue(session) is { } time)
             {
-                await MirrorCutover.CatchUpAsync(Require(source), destination, Durations.Parse(wait.Name, time), cancellationToken);
+                await MirrorCutover.CatchUpAsync(Require(source), destination, time, cancellationToken);
             }
 
             MirrorCheckpoint checkpoint = (await MirrorCutover.RequireAsync(destination, cancellationToken)).Checkpoint;
@@ -161,12 +158,7 @@ internal sealed class MirrorCommand
 
     private Command CreatePromote()
     {
-        var wait = new Option<string>("--wait")
-        {
-            Description = "With --from: how long to wait for the mirror to catch up.",
-            HelpName = "DURATION",
-            DefaultValueFactory = _ => "1m",
-        };
+        var wait = new DurationOption("--wait", "With --from: how long to wait for the mirror to catch up.", "1m");
         var force = new Option<bool>("--force") { Description = "Promote even if the copy is incomplete or empty." };
         var keep = new Option<bool>("--keep-revision")
         {
@@ -181,7 +173,7 @@ internal sealed class MirrorCommand
             MirrorCheckpoint checkpoint = (await MirrorCutover.RequireAsync(destination, cancellationToken)).Checkpoint;
             if (source is not null && checkpoint.State != MirrorState.Promoted)
             {
-                TimeSpan timeout = Durations.Parse(wait.Name, session.Parsed.GetValue(wait)!);
+                TimeSpan timeout = wait.GetRequiredValue(session);
                 if (await MirrorCutover.CompareIdleAsync(source, destination, timeout, cancellationToken) is { Different: > 0 and var different } result)
                 {
                     result.Examples.ForEach(session.Note);

@@ -6,6 +6,9 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>Reads durations: digits, then ms, s, m or h.</summary>
 internal static class Durations
 {
+    /// <summary>The limit of other durations, such as timeouts.</summary>
+    public const int DefaultMaxHours = 24;
+
     /// <summary>The longest time to live that a lease can have: 285 years.</summary>
     public const int MaxTtlHours = 2_500_000;
 
@@ -14,7 +17,7 @@ internal static class Durations
     /// <param name="text">The duration.</param>
     /// <param name="maxHours">The longest allowed duration, in hours.</param>
     /// <exception cref="UsageException">The text is not a valid duration.</exception>
-    public static TimeSpan Parse(string option, string text, int maxHours = 24)
+    public static TimeSpan Parse(string option, string text, int maxHours = DefaultMaxHours)
     {
         if (ApiDuration.TryParse(text, out long milliseconds) && milliseconds > 0 && milliseconds <= maxHours * 3_600_000L)
         {

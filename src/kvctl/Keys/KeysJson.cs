@@ -1,0 +1,59 @@
+using System.Text.Json.Serialization;
+using System.Text.Unicode;
+using RaftStore.Client;
+
+namespace RaftStore.Kvctl.Keys;
+
+/// <summary>A key and its value, as in the API: plain strings if both are UTF-8, else base64.</summary>
+internal sealed record PairOutput(string Key, string? Value, string Encoding)
+{
+    public static PairOutput Of(StoreEntry item, bool withValue = true) => Utf8.IsValid(item.Key.Span) && (!withValue || Utf8.IsValid(item.Value.Span))
+        ? new(item.Key.ToString(), withValue ? item.Value.ToString() : null, "utf8")
+        : new(Convert.ToBase64String(item.Key.Span), withValue ? Convert.ToBase64String(item.Value.Span) : null, "base64");
+}
+
+internal sealed record ItemOutput(string Key, string? Value, string Encoding, long CreateRevision, long ModRevision, long Version, string? Lease)
+{
+    /// <summary>Only for <c>get</c>: the store's revision.</summary>
+    public long? Revision { get; init; }
+
+    /// <summary>Only for <c>get</c>: the node that responded.</summary>
+    public string? Node { get; init; }
+
+    /// <summary>Only for a stale <c>get</c>.</summary>
+    public long? StalenessMs { get; init; }
+
+    public static ItemOutput Of(StoreEntry item, bool withValue = true)
+    {
+        (string key, string? value, string encoding) = PairOutput.Of(item, withValue);
+        string? lease = item.Lease == 0 ? null : item.Lease.ToString(CultureInfo.InvariantCulture);
+        return new(key, value, encoding, item.CreateRevision, item.ModRevision, item.Version, lease);
+    }
+}
+
+internal sealed record PutOutput(bool Applied, long Revision, long? Version, long? CurrentModRevision);
+
+/// <param name="Prev">Written even if null, which says that the key was new.</param>
+internal sealed record PutWithPrevOutput(
+    bool Applied, long Revision, long Version, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] ItemOutput? Prev);
+
+internal sealed record CountOutput(long Count);
+
+internal sealed record DeletionOutput(long ModRevision, bool Deleted = true);
+
+internal sealed record WatchOutput(long Revision, IEnumerable<EventOutput> Events);
+
+internal sealed record EventOutput(string Type, ItemOutput Item);
+
+internal sealed record CompactOutput(bool AlreadyCompacted);
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSerializable(typeof(PairOutput))]
+[JsonSerializable(typeof(ItemOutput))]
+[JsonSerializable(typeof(PutOutput))]
+[JsonSerializable(typeof(PutWithPrevOutput))]
+[JsonSerializable(typeof(CountOutput))]
+[JsonSerializable(typeof(DeletionOutput))]
+[JsonSerializable(typeof(WatchOutput))]
+[JsonSerializable(typeof(CompactOutput))]
+internal sealed partial class KeysJson : JsonSerializerContext;
