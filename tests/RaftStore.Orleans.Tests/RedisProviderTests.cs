@@ -6,6 +6,7 @@ using StackExchange.Redis;
 namespace RaftStore.Orleans.Tests;
 
 // The contracts also run against Orleans' own Redis providers, which checks the tests. Each overridden property states where Redis differs.
+[Trait("Category", "Extended")]
 public sealed class RedisMembershipTableTests(Stores stores) : MembershipTableContract
 {
     protected override async Task<Action<ISiloBuilder>> SiloAsync()
@@ -21,6 +22,7 @@ public sealed class RedisMembershipTableTests(Stores stores) : MembershipTableCo
     }
 }
 
+[Trait("Category", "Extended")]
 public sealed class RedisReminderTableTests(Stores stores) : ReminderTableContract
 {
     protected override bool KeepsEveryGrainId => false;
@@ -32,6 +34,7 @@ public sealed class RedisReminderTableTests(Stores stores) : ReminderTableContra
     }
 }
 
+[Trait("Category", "Extended")]
 public sealed class RedisGrainStorageTests(Stores stores) : GrainStorageContract
 {
     protected override bool KeepsSlashesApart => false;

@@ -25,6 +25,9 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     private int _omittedProblems;
     private int _lostZones;
 
+    /// <summary>Times the faults and the pauses between them.</summary>
+    public TimeProvider Timers { get; init; } = TimeProvider.System;
+
     /// <summary>The injected faults and their times. If an injection partly failed, only the successful part is listed.</summary>
     public IReadOnlyList<FaultInterval> Spans => _spans;
 
@@ -54,7 +57,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         {
             while (!stop.IsCancellationRequested && Refusal is null)
             {
-                await CheckContext.DelayAsync(RandomDuration(1500, 3500), stop);
+                await PauseAsync(1500, 3500, stop);
                 if (!stop.IsCancellationRequested)
                 {
                     await DoAsync(options.Faults[_random.Next(options.Faults.Count)], stop);
@@ -128,7 +131,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
 
             // A slow leader transfers leadership after about five seconds. The fault's duration is random, so that the fault usually outlasts the leadership
             // transfer, but sometimes ends before or during it.
-            Task lasting = CheckContext.DelayAsync(kind == FaultKind.Grey ? RandomDuration(4500, 9000) : RandomDuration(1000, 5000), pause.Token);
+            Task lasting = kind == FaultKind.Grey ? PauseAsync(4500, 9000, pause.Token) : PauseAsync(1000, 5000, pause.Token);
             while (kind == FaultKind.Reset && await Task.WhenAny(lasting, Task.Delay(ResetInterval, CancellationToken.None)) != lasting)
             {
                 await ResetAsync(victims[0], others);
@@ -278,5 +281,6 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
 
     private static string Names(NodeConnection[] some) => string.Join(", ", some.Select(node => node.Node.Name).Order(StringComparer.Ordinal));
 
-    private TimeSpan RandomDuration(int fromMs, int toMs) => TimeSpan.FromMilliseconds(_random.Next(fromMs, toMs));
+    private async Task PauseAsync(int fromMs, int toMs, CancellationToken stop) =>
+        await Task.Delay(TimeSpan.FromMilliseconds(_random.Next(fromMs, toMs)), Timers, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 }

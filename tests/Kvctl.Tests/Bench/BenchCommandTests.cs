@@ -5,7 +5,6 @@ using RaftStore.Kvctl.Tests.Fakes;
 namespace RaftStore.Kvctl.Tests.Bench;
 
 /// <summary>The load generator against an HTTP server, over real sockets.</summary>
-[Trait("Speed", "Slow")]
 public sealed class BenchCommandTests
 {
     private const string Written = """{"revision":7,"version":1}""";
@@ -81,7 +80,7 @@ public sealed class BenchCommandTests
     [Theory]
     [InlineData(2)]
     [InlineData(8)]
-    public async Task Bench_NodeStops_UsesTheOther(int clients)
+    public Task Bench_NodeStops_UsesTheOther(int clients) => ShortRuns.RepeatAsync(async time =>
     {
         using var stays = new ScriptedServer(_ => Reply.Json(200, Written)) { Cluster = Led };
         ScriptedServer? goes = null;
@@ -97,12 +96,19 @@ public sealed class BenchCommandTests
         })
         { Cluster = Led };
 
-        Shell.Ran ran = await Shell.RunAsync([goes.Endpoint, stays.Endpoint], "bench", "put", "--clients", $"{clients}", "--duration", "1s", "--warmup",
-            "200ms", "-o", "json");
+        using ScriptedServer owned = goes;
+
+        Shell.Ran ran = await Shell.RunAsync(
+            [goes.Endpoint, stays.Endpoint], "bench", "put", "--clients", $"{clients}", "--duration", ShortRuns.Text(time), "--warmup", "0s", "-o", "json");
+        if (goes.Requests.Count <= 21 || stays.Connections <= clients / 2)
+        {
+            // The clients have not moved yet. If they never do, the test fails.
+            return false;
+        }
 
         Assert.Equal(0, ran.Code);
-        Assert.True(stays.Connections > clients / 2, $"{stays.Connections} connections");
-    }
+        return true;
+    });
 
     [Theory]
     [InlineData(2)]
@@ -111,9 +117,9 @@ public sealed class BenchCommandTests
     {
         using var server = new ScriptedServer(request => request.Method == "PUT" ? Reply.Json(200, Written) : Reply.Value("v", 3)) { Cluster = Led };
 
-        // On a busy machine no read may succeed within the second that is measured: the values were written before it.
+        // On a busy machine no read may succeed within the time that is measured: the values were written before it.
         await Shell.RunAsync(server,
-            ["bench", "get", "--clients", "1", "--keys", $"{keys}", "--value-size", "8000000", "--duration", "1s", "--warmup", "200ms"]);
+            ["bench", "get", "--clients", "1", "--keys", $"{keys}", "--value-size", "8000000", "--duration", "10ms", "--warmup", "0s"]);
 
         Assert.All(server.Requests.Where(request => request.Method == "PUT"), request => Assert.Equal(8_000_000, request.Body.Length));
         Assert.Equal(keys, server.Requests.Where(request => request.Method == "PUT").Select(request => request.Target).Distinct().Count());
@@ -164,26 +170,19 @@ public sealed class BenchCommandTests
     [Fact]
     public async Task Bench_OwnPid_CountsItsTime()
     {
-        using var server = new ScriptedServer(_ => Reply.Empty(200)) { Cluster = Led };
+        string table = await TableAsync(isTerminal: false);
 
-        Shell.Ran ran = await Shell.RunAsync(server, "bench", "put", "--target", "null", "--clients", "1", "--duration", "1s", "--warmup", "200ms",
-            "--pids", $"{Environment.ProcessId}");
-
-        Assert.Equal(0, ran.Code);
-        Assert.Contains("servers µs/op", ran.Text, StringComparison.Ordinal);
-        Assert.DoesNotContain("?", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("servers µs/op", table, StringComparison.Ordinal);
+        Assert.DoesNotContain("?", table, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task Bench_NarrowTerminal_FitsIn80Columns()
     {
-        using var server = new ScriptedServer(_ => Reply.Empty(200)) { Cluster = Led };
+        string table = await TableAsync(isTerminal: true);
 
-        Shell.Ran ran = await Shell.RunAsync(["bench", "put", "--target", "null", "--clients", "1", "--duration", "1s", "--warmup", "200ms",
-            "--endpoints", server.Endpoint.ToString(), "--pids", $"{Environment.ProcessId}"], [], isTerminal: true, _ => null);
-
-        Assert.Contains("servers µs/op", ran.Text, StringComparison.Ordinal);
-        Assert.All(ran.Text.Split('\n'), line => Assert.InRange(line.Length, 0, 80));
+        Assert.Contains("servers µs/op", table, StringComparison.Ordinal);
+        Assert.All(table.Split('\n'), line => Assert.InRange(line.Length, 0, 80));
     }
 
     [Fact]
@@ -226,11 +225,20 @@ public sealed class BenchCommandTests
         Assert.Equal((2, ""), (ran.Code, ran.Text));
     }
 
-    private static async Task<JsonElement> RunAsync(int code, ScriptedServer server, params string[] args)
+    private static Task<JsonElement> RunAsync(int code, ScriptedServer server, params string[] args) => ShortRuns.BenchAsync(code, server.Endpoint, args);
+
+    /// <summary>The table of a run in which a request succeeded, with the CPU time of this process.</summary>
+    private static async Task<string> TableAsync(bool isTerminal)
     {
-        string[] limits = args.Contains("--duration") ? [] : ["--duration", "1s"];
-        Shell.Ran ran = await Shell.RunAsync(server, ["bench", .. args, .. limits, "--warmup", "200ms", "-o", "json"]);
-        Assert.True(code == ran.Code, $"exit code {ran.Code}: {ran.Error}");
-        return JsonDocument.Parse(ran.Text).RootElement;
+        using var server = new ScriptedServer(_ => Reply.Empty(200)) { Cluster = Led };
+        Shell.Ran ran = null!;
+        await ShortRuns.RepeatAsync(async time =>
+        {
+            ran = await Shell.RunAsync(["bench", "put", "--target", "null", "--clients", "1", "--duration", ShortRuns.Text(time), "--warmup", "0s",
+                "--endpoints", server.Endpoint.ToString(), "--pids", $"{Environment.ProcessId}"], [], isTerminal, _ => null);
+            return !ran.Error.Contains("no request succeeded", StringComparison.Ordinal);
+        });
+        Assert.Equal(0, ran.Code);
+        return ran.Text;
     }
 }

@@ -6,7 +6,6 @@ using RaftStore.TestKit.Processes;
 namespace RaftStore.Kvctl.Tests.Bench;
 
 /// <summary>The load generator against etcd: over gRPC, with shared connections.</summary>
-[Trait("Speed", "Slow")]
 public sealed class BenchEtcdTests
 {
     [Theory]
@@ -16,7 +15,7 @@ public sealed class BenchEtcdTests
     {
         await using FakeEtcd etcd = await FakeEtcd.StartAsync();
 
-        JsonElement run = await RunAsync(0, etcd.Endpoint, "put", "--clients", $"{clients}", "--value-size", "33");
+        JsonElement run = await RunAsync(0, etcd.Endpoint, etcd.Forget, "put", "--clients", $"{clients}", "--value-size", "33");
 
         Assert.Empty(run.GetProperty("errors").EnumerateObject());
         Assert.InRange(run.GetProperty("operations").GetInt64(), 1, etcd.Calls.Count);
@@ -92,6 +91,7 @@ public sealed class BenchEtcdTests
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Mixed_RealEtcd_HasNoErrors()
     {
         Requires.Programs("etcd");
@@ -104,10 +104,8 @@ public sealed class BenchEtcdTests
         Assert.True(run.GetProperty("writeLatencyMs").GetProperty("p50").GetDouble() > 0);
     }
 
-    private static async Task<JsonElement> RunAsync(int code, Uri endpoint, params string[] args)
-    {
-        Shell.Ran ran = await Shell.RunAsync([endpoint], ["bench", .. args, "--target", "etcd", "--duration", "4s", "--warmup", "200ms", "-o", "json"]);
-        Assert.True(code == ran.Code, $"exit code {ran.Code}: {ran.Error}");
-        return Assert.Single(JsonDocument.Parse(ran.Text).RootElement.GetProperty("runs").EnumerateArray());
-    }
+    private static Task<JsonElement> RunAsync(int code, Uri endpoint, params string[] args) => RunAsync(code, endpoint, reset: null, args);
+
+    private static async Task<JsonElement> RunAsync(int code, Uri endpoint, Action? reset, params string[] args) =>
+        Assert.Single((await ShortRuns.BenchAsync(code, endpoint, [.. args, "--target", "etcd"], reset)).GetProperty("runs").EnumerateArray());
 }

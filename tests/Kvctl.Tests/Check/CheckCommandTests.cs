@@ -3,9 +3,11 @@ using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Check;
 
-[Trait("Speed", "Slow")]
 public sealed class CheckCommandTests : IDisposable
 {
+    /// <summary>A run that ends after a number of operations does as much on a busy machine as on an idle one.</summary>
+    private static readonly string[] ShortRun = ["--duration", "1h", "--clients", "4", "--max-operations", "100", "--request-timeout", "1m"];
+
     private readonly string _report = Path.Combine(Path.GetTempPath(), $"raftstore-check-{Guid.NewGuid():n}.html");
 
     public void Dispose() => File.Delete(_report);
@@ -38,7 +40,7 @@ public sealed class CheckCommandTests : IDisposable
 
     // Defect: it ran, was refused everything, and then waited for a minute.
     [Fact]
-    public async Task Check_NoLeader_ExitsWith4BeforeSendingAnything()
+    public Task Check_NoLeader_ExitsWith4BeforeSendingAnything() => ShortRuns.RepeatAsync(async time =>
     {
         int writes = 0;
         using ScriptedServer server = new(request =>
@@ -47,13 +49,18 @@ public sealed class CheckCommandTests : IDisposable
             return Reply.Json(200, """{"clusterId":"c","leader":null,"members":[{"id":"1","name":"n1","client":"http://127.0.0.1:1"}]}""");
         });
 
-        Shell.Ran ran = await Shell.RunAsync(server, "check", "--duration", "1s", "--report", _report);
+        Shell.Ran ran = await Shell.RunAsync(server, "check", "--duration", "1s", "--timeout", ShortRuns.Text(time * 5), "--report", _report);
+        if (server.Requests.Count < 2 || ran.Error.Contains("in time", StringComparison.Ordinal))
+        {
+            // If check never asks again while it waits for an election, the test fails.
+            return false;
+        }
 
         Assert.Equal((4, 0), (ran.Code, writes));
         Assert.Contains("there is no leader", ran.Error, StringComparison.Ordinal);
         Assert.Contains("kvctl status", ran.Error, StringComparison.Ordinal);
-        Assert.True(server.Requests.Count > 1, "check did not wait for an election");
-    }
+        return true;
+    });
 
     [Fact]
     public async Task Check_FaultInjectionOff_ExitsWith2BeforeSendingAnything()
@@ -71,7 +78,7 @@ public sealed class CheckCommandTests : IDisposable
     {
         using FaultyStore store = new(_ => false);
         Shell.Ran ran = await Shell.RunAsync(
-            [store.Endpoint], "check", "--duration", "1s", "--rate", "100", "--chaos", "kill", "--cluster-script", "/usr/bin/false", "--report", _report);
+            [store.Endpoint], "check", "--duration", "300ms", "--rate", "100", "--chaos", "kill", "--cluster-script", "/usr/bin/false", "--report", _report);
 
         Assert.Equal(4, ran.Code);
         Assert.Contains("none of the requested faults happened", ran.Text, StringComparison.Ordinal);
@@ -93,8 +100,8 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_CorrectStore_ExitsWith0AndDeletesItsKeys()
     {
         using FaultyStore store = new(_ => false);
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "2s", "--clients", "4", "--rate", "500", "--seed", "3", "--report",
-            _report, "-o", "json");
+        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--max-operations", "300", "--clients", "4", "--rate", "200",
+            "--seed", "3", "--report", _report, "-o", "json");
 
         Assert.True(ran.Code == 0, ran.Error + ran.Text);
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(ran.Output);
@@ -121,8 +128,7 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_VoterWithoutAddress_LeavesStatesNotCompared()
     {
         using FaultyStore store = new(_ => false, """{"id":"2","name":"n2","role":"voter"}""");
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1s", "--clients", "4", "--rate", "300", "--report", _report, "-o",
-            "json");
+        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], ["check", .. ShortRun, "--report", _report, "-o", "json"]);
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(ran.Output);
@@ -137,7 +143,7 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_LearnerWithoutAddress_IsNamed()
     {
         using FaultyStore store = new(_ => false, """{"id":"2","name":"n2","role":"learner"}""");
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1s", "--clients", "4", "--rate", "300", "--report", _report);
+        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], ["check", .. ShortRun, "--report", _report]);
 
         Assert.True(ran.Code == 0, ran.Error + ran.Text);
         Assert.StartsWith("linearizable, and all voters have the same state", ran.Text, StringComparison.Ordinal);
@@ -153,8 +159,7 @@ public sealed class CheckCommandTests : IDisposable
             : request.Method == "GET" ? Reply.Json(404, "{}", "RaftStore-Revision: 0") : Reply.Problem(503, "no-leader", "not-applied"));
         using FaultyStore store = new(_ => false,
             $$"""{"id":"2","name":"n2","role":"learner","client":"{{learner.Endpoint.GetLeftPart(UriPartial.Authority)}}"}""");
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1s", "--clients", "4", "--rate", "300", "--report", _report, "-o",
-            "json");
+        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], ["check", .. ShortRun, "--report", _report, "-o", "json"]);
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
         Assert.Equal("bb", JsonSerializer.Deserialize<JsonElement>(ran.Output).GetProperty("stateHash").GetProperty("n2").GetString());
@@ -196,8 +201,7 @@ public sealed class CheckCommandTests : IDisposable
     {
         using ScriptedServer deaf = new(_ => Reply.Problem(503, "no-leader", "not-applied"));
         using FaultyStore store = new(_ => false, $$"""{"id":"2","name":"n2","role":"voter","client":"{{deaf.Endpoint.GetLeftPart(UriPartial.Authority)}}"}""");
-        Shell.Ran ran = await Shell.RunUntilAsync([store.Endpoint], "waiting for n2", "check", "--duration", "1s", "--clients", "4", "--rate", "300",
-            "--report", _report);
+        Shell.Ran ran = await Shell.RunUntilAsync([store.Endpoint], "waiting for n2", ["check", .. ShortRun, "--report", _report]);
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
         Assert.Contains("check: waiting for n2 to serve reads", ran.Error, StringComparison.Ordinal);
@@ -226,7 +230,7 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_KeepKeys_LeavesThem()
     {
         using FaultyStore store = new(_ => false);
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1s", "--rate", "300", "--keep-keys", "--report", _report);
+        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], ["check", .. ShortRun, "--keep-keys", "--report", _report]);
 
         Assert.True(ran.Code == 0, ran.Error + ran.Text);
         Assert.True(store.Keys > 0);
@@ -236,8 +240,8 @@ public sealed class CheckCommandTests : IDisposable
     public async Task Check_StaleReads_ExitWith6AndShowTheViolation()
     {
         using FaultyStore store = new(read => read % 40 == 0);
-        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "2s", "--clients", "4", "--rate", "500", "--seed", "3", "--report",
-            _report);
+        Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--max-operations", "1000", "--clients", "4", "--seed", "3",
+            "--report", _report);
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
         Assert.StartsWith("not linearizable", ran.Text, StringComparison.Ordinal);

@@ -5,7 +5,6 @@ using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Check;
 
-[Trait("Speed", "Slow")]
 public sealed class FaultDriverTests : IDisposable
 {
     private const string NoFaults = """{"to":[],"from":[],"stallLogMs":0,"tickFactor":1,"framesDropped":0,"framesDelayed":0}""";
@@ -110,8 +109,9 @@ public sealed class FaultDriverTests : IDisposable
         };
         NodeConnection[] nodes = [.. endpoints.Select(
             (endpoint, i) => new NodeConnection(new CheckTargetNode($"n{i + 1}", endpoint, Zone: $"z{i % 2}"), clock, options.RequestTimeout))];
-        using RaftStoreClient client = new(new RaftStoreClientOptions { Endpoints = endpoints, DiscoverMembers = false, UnreachableRounds = 4 });
-        FaultDriver driver = new(options, nodes, client, clock, log ?? TextWriter.Null);
+        using RaftStoreClient client = new(
+            new RaftStoreClientOptions { Endpoints = endpoints, DiscoverMembers = false, UnreachableRounds = 4, Timeout = Eventually.Deadline });
+        FaultDriver driver = new(options, nodes, client, clock, log ?? TextWriter.Null) { Timers = new FastClock() };
         await driver.RunAsync(stop.Token).WaitAsync(TimeSpan.FromMinutes(3));
         Array.ForEach(nodes, node => node.Dispose());
         return driver;

@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using RaftStore.Kvctl.Check;
+using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Check;
 
-[Trait("Speed", "Slow")]
 public sealed class FinalStateCheckTests
 {
     [Fact]
@@ -19,7 +19,7 @@ public sealed class FinalStateCheckTests
         var reader = new CheckWorker(options, new CheckContext(options, nodes, clock), 1);
 
         // A request may take ten minutes, and nobody waits for its end.
-        StateComparison states = await finalReads.RunAsync(reader, options.Keys, TimeSpan.FromSeconds(3), CancellationToken.None)
+        StateComparison states = await finalReads.RunAsync(reader, options.Keys, TimeSpan.FromMilliseconds(300), CancellationToken.None)
             .WaitAsync(TimeSpan.FromMinutes(2));
 
         Assert.Null(states.AreEqual);
@@ -28,7 +28,7 @@ public sealed class FinalStateCheckTests
     }
 
     [Fact]
-    public async Task Run_RefusingNode_DoesNotDelayOthers()
+    public Task Run_RefusingNode_DoesNotDelayOthers() => ShortRuns.RepeatAsync(async time =>
     {
         using ScriptedServer refusing = new(_ => Reply.Problem(503, "no-leader", "not-applied"));
         using ScriptedServer well = new(_ => Reply.Json(404, "{}", "RaftStore-Revision: 0"));
@@ -41,13 +41,18 @@ public sealed class FinalStateCheckTests
         var finalReads = new FinalStateCheck(error, nodes);
         var reader = new CheckWorker(options, new CheckContext(options, nodes, clock), 1);
 
-        StateComparison states = await finalReads.RunAsync(reader, options.Keys, TimeSpan.FromSeconds(9), CancellationToken.None);
+        StateComparison states = await finalReads.RunAsync(reader, options.Keys, time * 3, CancellationToken.None);
+        if (finalReads.Problems is ["n1, n2 did not serve reads again"] || !well.Requests.Any(request => request.Target == "/v1/status"))
+        {
+            return false;
+        }
 
         Assert.Equal((null, "n1 does not respond"), (states.AreEqual, states.Problem));
         Assert.Equal(["n1 did not serve reads again"], finalReads.Problems);
         Assert.Equal(options.Keys, well.Requests.Count(request => request.Target.StartsWith("/v1/kv/", StringComparison.Ordinal)));
         Assert.Contains("waiting for n1 to serve reads", error.ToString(), StringComparison.Ordinal);
-    }
+        return true;
+    });
 
     private static CheckRunOptions Options()
         => new()

@@ -46,6 +46,13 @@ internal sealed class FakeEtcd : IAsyncDisposable
 
     public static Task<FakeEtcd> StartAsync() => StartAsync(_ => StatusCode.OK);
 
+    /// <summary>Forgets the calls and connections so far.</summary>
+    public void Forget()
+    {
+        _calls.Clear();
+        _connections.Clear();
+    }
+
     public ValueTask DisposeAsync() => _app.DisposeAsync();
 
     private async Task RespondAsync(HttpContext context)

@@ -4,7 +4,6 @@ using RaftStore.Kvctl.Tests.Fakes;
 namespace RaftStore.Kvctl.Tests.Terminal;
 
 /// <summary>No text from a server or a stored value may control the terminal that shows it.</summary>
-[Trait("Speed", "Slow")]
 public sealed class HostileServerTests
 {
     // Clears the screen, with 7-bit and with 8-bit sequences, and reverses the reading direction.
@@ -33,7 +32,7 @@ public sealed class HostileServerTests
         ["chaos", "status"],
         ["chaos", "isolate", "n1"],
         ["chaos", "heal"],
-        ["check", "--duration", "1s"],
+        ["check", "--duration", "100ms"],
     ];
 
     public static TheoryData<string> Lines => [.. Commands.Select(command => string.Join(' ', command))];

@@ -7,7 +7,6 @@ using RaftStore.TestKit.Processes;
 namespace RaftStore.Client.Tests.Configuration;
 
 /// <summary>The client against a server process with TLS, users and permissions.</summary>
-[Trait("Speed", "Slow")]
 public sealed class SecuredNodeTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-client-");

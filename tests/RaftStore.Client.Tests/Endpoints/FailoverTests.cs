@@ -4,7 +4,6 @@ using RaftStore.TestKit.Processes;
 namespace RaftStore.Client.Tests.Endpoints;
 
 /// <summary>The client against three server processes whose leader is frozen or killed.</summary>
-[Trait("Speed", "Slow")]
 public sealed class FailoverTests
 {
     [Fact]

@@ -52,6 +52,16 @@ internal static class Clients
         RetryDelay = TimeSpan.FromMilliseconds(1),
     });
 
+    /// <summary>A client whose time passes only when the test says so, however slow the machine is.</summary>
+    public static RaftStoreClient OnClock(ManualClock clock, TimeSpan timeout, Uri endpoint) => Plain(new RaftStoreClientOptions
+    {
+        Endpoints = [endpoint],
+        ClusterId = "c1",
+        Timeout = timeout,
+        ConnectTimeout = TimeSpan.FromSeconds(30),
+        TimeProvider = clock,
+    });
+
     /// <summary>Runs a test with a short timeout. On a busy machine that may end before the servers have seen the call: then the test runs again with
     /// twice the time.</summary>
     /// <param name="test">Returns false if the servers had not seen the call in time.</param>

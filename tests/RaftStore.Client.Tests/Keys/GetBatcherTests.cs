@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using RaftStore.Client.Tests.Diagnostics;
 using RaftStore.Client.Tests.Fakes;
 
 namespace RaftStore.Client.Tests.Keys;
@@ -6,7 +7,7 @@ namespace RaftStore.Client.Tests.Keys;
 /// <summary>Concurrent gets share a request, and each still has the result that it would have alone.</summary>
 /// <remarks>Gets are not combined while they are traced, so these tests must not run beside the telemetry tests.</remarks>
 [Collection(nameof(TelemetryTests))]
-public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDisposable
+public sealed class GetBatcherTests : IAsyncDisposable
 {
     private readonly TaskCompletionSource _gate = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ConcurrentQueue<string> _sent = [];

@@ -7,6 +7,8 @@ public sealed class IdempotentWriteTests
 {
     private static readonly PutOptions Options = new() { IdempotencyKey = "k1", Fence = new Fence("a b", 7) };
 
+    private readonly ManualClock _clock = new();
+
     [Fact]
     public async Task Put_ResponseLost_IsSentAgainWithTheSameKey()
     {
@@ -27,8 +29,8 @@ public sealed class IdempotentWriteTests
     [Fact]
     public async Task Put_NoResponse_IsUnknown()
     {
-        using var server = new ScriptedServer(_ => Reply.Close);
-        using RaftStoreClient client = Clients.Hasty(TimeSpan.FromSeconds(2), server.Endpoint);
+        using var server = new ScriptedServer(_ => TakesASecond(Reply.Close));
+        using RaftStoreClient client = Clients.OnClock(_clock, TimeSpan.FromSeconds(3), server.Endpoint);
 
         Assert.Equal(WriteOutcome.Unknown, (await Clients.FailsAsync(() => client.PutAsync("a", "1", Options))).Outcome);
         Assert.True(server.Requests.Count > 1);
@@ -38,11 +40,17 @@ public sealed class IdempotentWriteTests
     [Fact]
     public async Task Put_ResponseLostThenDiskFull_IsUnknown()
     {
-        using var server = new ScriptedServer((_, before) => before == 0 ? Reply.Close : Reply.Problem(507, "disk-full", outcome: "not-applied"));
-        using RaftStoreClient client = Clients.Hasty(TimeSpan.FromSeconds(2), server.Endpoint);
+        using var server = new ScriptedServer((_, before) => TakesASecond(before == 0 ? Reply.Close : Reply.Problem(507, "disk-full", "not-applied")));
+        using RaftStoreClient client = Clients.OnClock(_clock, TimeSpan.FromSeconds(3), server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("a", "1", Options));
         Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
         Assert.StartsWith("The write may have been applied. ", failure.Message, StringComparison.Ordinal);
+    }
+
+    private Reply TakesASecond(Reply reply)
+    {
+        _clock.Advance(TimeSpan.FromSeconds(1));
+        return reply;
     }
 }

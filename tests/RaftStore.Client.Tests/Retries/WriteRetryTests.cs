@@ -4,7 +4,6 @@ using RaftStore.Client.Tests.Fakes;
 namespace RaftStore.Client.Tests.Retries;
 
 /// <summary>A write is repeated only if the previous attempt certainly did nothing.</summary>
-[Trait("Speed", "Slow")]
 public sealed class WriteRetryTests
 {
     private const string Written = """{"revision":7,"version":1}""";
@@ -169,13 +168,13 @@ public sealed class WriteRetryTests
     [Fact]
     public async Task Put_SlowRefusal_StaysNotApplied()
     {
-        var hold = new ManualResetEventSlim();
+        ManualClock clock = new();
         using var server = new ScriptedServer(_ =>
         {
-            hold.Wait(TimeSpan.FromSeconds(4));
+            clock.Advance(TimeSpan.FromSeconds(4));
             return Reply.Problem(503, "no-leader", "not-applied");
         });
-        using var client = Clients.Plain(new RaftStoreClientOptions { Endpoints = [server.Endpoint], Timeout = TimeSpan.FromSeconds(10) });
+        using var client = Clients.OnClock(clock, TimeSpan.FromSeconds(10), server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
@@ -186,8 +185,13 @@ public sealed class WriteRetryTests
     [Fact]
     public async Task Put_RefusedUntilTimeout_HasTheServersReason()
     {
-        using var server = new ScriptedServer(_ => Reply.Problem(503, "no-leader", "not-applied", "RaftStore-Leader: n2"));
-        using var client = Clients.Plain(new RaftStoreClientOptions { Endpoints = [server.Endpoint], Timeout = TimeSpan.FromSeconds(4) });
+        ManualClock clock = new();
+        using var server = new ScriptedServer(_ =>
+        {
+            clock.Advance(TimeSpan.FromSeconds(1));
+            return Reply.Problem(503, "no-leader", "not-applied", "RaftStore-Leader: n2");
+        });
+        using var client = Clients.OnClock(clock, TimeSpan.FromSeconds(4), server.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 

@@ -6,7 +6,6 @@ using Orleans.Runtime.Placement;
 
 namespace RaftStore.Orleans.Tests.Silos;
 
-[Trait("Speed", "Slow")]
 public sealed class SiloFailoverTests : IAsyncLifetime
 {
     private const int Counters = 3;

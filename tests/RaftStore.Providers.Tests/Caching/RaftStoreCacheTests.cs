@@ -12,7 +12,7 @@ using RaftStore.Providers.Tests.Support;
 namespace RaftStore.Providers.Tests.Caching;
 
 /// <summary>The contract, and what only our cache promises. The tests with a fake clock use hours, so the store's TTLs never end during them.</summary>
-public sealed class RaftStoreCacheTests(SingleNode node) : CacheContractTests, IClassFixture<SingleNode>
+public sealed class RaftStoreCacheTests(SingleNode node) : CacheContractTests
 {
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
     private static readonly TimeSpan Tick = TimeSpan.FromTicks(1);
@@ -157,7 +157,7 @@ public sealed class RaftStoreCacheTests(SingleNode node) : CacheContractTests, I
     public async Task Permissions_OnThePrefix_SufficeAndAHiddenFailureIsLoggedAndCounted()
     {
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(1);
-        AuthClient auth = cluster.CreateClient().Auth;
+        AuthClient auth = cluster.CreateClient(options => options.Timeout = Eventually.Deadline).Auth;
         await auth.PutUserAsync("root", "a long password", ["root"]);
         await auth.PutRoleAsync(new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: _prefix) { Access = "readwrite" }] });
         string token = (await auth.MakeTokenAsync("app", ["app"])).Token!;

@@ -15,6 +15,7 @@ public sealed class MemoryCacheContractTests : CacheContractTests
     protected override bool HasBufferMethods => false;
 }
 
+[Trait("Category", "Extended")]
 public sealed class RedisCacheContractTests : CacheContractTests, IAsyncLifetime
 {
     private RedisServer? _redis;

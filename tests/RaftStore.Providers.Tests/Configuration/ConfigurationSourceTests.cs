@@ -10,11 +10,12 @@ using Microsoft.Extensions.Options;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Configuration;
 using RaftStore.Providers.Tests.Hosting;
+using RaftStore.Providers.Tests.Support;
 using static RaftStore.Providers.Tests.Hosting.TestHosts;
 
 namespace RaftStore.Providers.Tests.Configuration;
 
-public sealed class ConfigurationSourceTests(SingleNodeFixture node) : IClassFixture<SingleNodeFixture>, IDisposable
+public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
 {
     private readonly string _prefix = $"config/{Guid.NewGuid():N}/";
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-configuration-");

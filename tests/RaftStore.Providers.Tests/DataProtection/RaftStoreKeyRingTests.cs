@@ -4,11 +4,12 @@ using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.AspNetCore.DataProtection.Repositories;
 using Microsoft.Extensions.Hosting;
 using RaftStore.Providers.Tests.Hosting;
+using RaftStore.Providers.Tests.Support;
 
 namespace RaftStore.Providers.Tests.DataProtection;
 
 /// <summary>The contract, and what RaftStore's repository promises beyond it.</summary>
-public sealed class RaftStoreKeyRingTests(SingleNodeFixture node) : KeyRingContract, IClassFixture<SingleNodeFixture>
+public sealed class RaftStoreKeyRingTests(SingleNode node) : KeyRingContract
 {
     private string _connectionString = node.Cluster.ConnectionString;
 

@@ -6,6 +6,7 @@ using StackExchange.Redis;
 namespace RaftStore.Providers.Tests.DataProtection;
 
 /// <summary>Checks the contract itself against Microsoft's repository for Redis.</summary>
+[Trait("Category", "Extended")]
 public sealed class RedisKeyRingTests : KeyRingContract, IAsyncLifetime
 {
     private RedisServer? _server;

@@ -8,10 +8,11 @@ using Microsoft.Extensions.Options;
 using Microsoft.Extensions.Time.Testing;
 using OpenTelemetry.Metrics;
 using OpenTelemetry.Trace;
+using RaftStore.Providers.Tests.Support;
 
 namespace RaftStore.Providers.Tests.Hosting;
 
-public sealed class ClientRegistrationTests(SingleNodeFixture node) : IClassFixture<SingleNodeFixture>
+public sealed class ClientRegistrationTests(SingleNode node)
 {
     private const string Address = "http://127.0.0.1:1";
 

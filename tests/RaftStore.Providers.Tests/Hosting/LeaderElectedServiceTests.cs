@@ -3,11 +3,12 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using RaftStore.Client.Hosting;
+using RaftStore.Providers.Tests.Support;
 using static RaftStore.Providers.Tests.Hosting.TestHosts;
 
 namespace RaftStore.Providers.Tests.Hosting;
 
-public sealed class LeaderElectedServiceTests(SingleNodeFixture node) : IClassFixture<SingleNodeFixture>
+public sealed class LeaderElectedServiceTests(SingleNode node)
 {
     /// <summary>With this TTL nothing expires during a test, so a takeover proves a resignation.</summary>
     private static readonly TimeSpan Forever = TimeSpan.FromHours(1);

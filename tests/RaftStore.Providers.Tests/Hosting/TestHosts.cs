@@ -51,7 +51,7 @@ internal static class TestHosts
     /// <summary>Turns authentication on, and returns the connection string of an account that has one permission.</summary>
     public static async Task<string> RestrictAsync(this RaftStoreTestCluster cluster, string prefix, string access)
     {
-        AuthClient auth = cluster.CreateClient().Auth;
+        AuthClient auth = cluster.CreateClient(options => options.Timeout = Eventually.Deadline).Auth;
         await auth.PutRoleAsync(new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: prefix) { Access = access }] });
         await auth.PutUserAsync("root", "root-password", ["root"]);
         TokenInfo token = await auth.MakeTokenAsync("app", ["app"]);
@@ -80,20 +80,4 @@ internal sealed class RecordedLogs : ILoggerProvider, ILogger
     public void Dispose()
     {
     }
-}
-
-/// <summary>One node for all tests of a class. Each test uses its own keys.</summary>
-public sealed class SingleNodeFixture : IAsyncLifetime
-{
-    public RaftStoreTestCluster Cluster { get; private set; } = null!;
-
-    public RaftStoreClient Client { get; private set; } = null!;
-
-    public async ValueTask InitializeAsync()
-    {
-        Cluster = await RaftStoreTestCluster.StartAsync(1);
-        Client = Cluster.CreateClient();
-    }
-
-    public ValueTask DisposeAsync() => Cluster.DisposeAsync();
 }

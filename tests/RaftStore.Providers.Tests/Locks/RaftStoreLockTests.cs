@@ -7,7 +7,7 @@ using RaftStore.Providers.Tests.Support;
 namespace RaftStore.Providers.Tests.Locks;
 
 /// <summary>The contract, and what only our provider offers.</summary>
-public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, IClassFixture<SingleNode>, IAsyncDisposable
+public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, IAsyncDisposable
 {
     private readonly List<RaftStoreClient> _clients = [];
     private readonly List<RaftStoreTestLink> _links = [];

@@ -8,6 +8,7 @@ using StackExchange.Redis;
 namespace RaftStore.Providers.Tests.Locks;
 
 /// <summary>The reference: DistributedLock.Redis.</summary>
+[Trait("Category", "Extended")]
 public sealed class RedisLockContractTests : LockContractTests, IAsyncLifetime
 {
     private readonly Stack<IDisposable> _resources = new();

@@ -1,6 +1,8 @@
+[assembly: AssemblyFixture(typeof(RaftStore.Providers.Tests.Support.SingleNode))]
+
 namespace RaftStore.Providers.Tests.Support;
 
-/// <summary>A cluster of one node, which the tests of a class share.</summary>
+/// <summary>A cluster of one node, which all tests share. A class that restarts or compacts it gets its own, as a class fixture.</summary>
 public sealed class SingleNode : IAsyncLifetime
 {
     public RaftStoreTestCluster Cluster { get; private set; } = null!;
