@@ -1,5 +1,6 @@
 using System.Text;
 using RaftStore.Client.Tests.Fakes;
+using RaftStore.Client.Tests.Watches;
 
 namespace RaftStore.Client.Tests.Endpoints;
 
