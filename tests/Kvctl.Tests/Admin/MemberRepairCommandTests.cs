@@ -59,15 +59,20 @@ public sealed class MemberRepairCommandTests
     }
 
     [Fact]
-    public async Task Repair_SilenceThenRefusals_IsUnknown()
+    public Task Repair_SilenceThenRefusals_IsUnknown() => ShortRuns.RepeatAsync(async time =>
     {
         using ScriptedServer server = new((_, before) => before == 0 ? Reply.Silence : Reply.Problem(503, "no-leader", "not-applied"));
 
-        Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2", "--timeout", "8s");
+        Shell.Ran ran = await Shell.RunAsync(server, "member", "repair", "n2", "--timeout", ShortRuns.Text(time * 3));
+        if (server.Requests.Count < 2)
+        {
+            return false;
+        }
 
         Assert.Equal(5, ran.Code);
         Assert.Contains("n2 reports no progress", ran.Error, StringComparison.Ordinal);
-    }
+        return true;
+    });
 
     [Fact]
     public async Task Repair_TrustState_IsInTheRequest()

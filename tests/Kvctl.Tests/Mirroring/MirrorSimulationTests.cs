@@ -12,6 +12,7 @@ namespace RaftStore.Kvctl.Tests.Mirroring;
 
 /// <summary>The mirror between two clusters in the simulator. Each cluster has its own workload, faults and invariants. <c>MIRROR_SEEDS=N</c> runs more
 /// seeds.</summary>
+[Trait("Category", "Extended")]
 public sealed class MirrorSimulationTests
 {
     [Fact]

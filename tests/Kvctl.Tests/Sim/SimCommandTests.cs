@@ -27,6 +27,7 @@ public sealed class SimCommandTests
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Sim_SeveralSeeds_ShowsProgressAndTheVerdict()
     {
         Shell.Ran ran = await Run("sim", "--seeds", "3", "--first", "40");

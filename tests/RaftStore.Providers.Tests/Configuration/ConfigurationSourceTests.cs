@@ -9,7 +9,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Configuration;
-using RaftStore.Providers.Tests.Hosting;
 using RaftStore.Providers.Tests.Support;
 using static RaftStore.Providers.Tests.Hosting.TestHosts;
 
