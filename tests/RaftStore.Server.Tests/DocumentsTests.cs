@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using RaftStore.Server.Api.Http;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
@@ -27,9 +26,9 @@ public sealed class DocumentsTests(OneNode node)
     {
         string document = string.Join('\n', Lines());
 
-        foreach (KvParameters parameter in Enum.GetValues<KvParameters>().Where(parameter => System.Numerics.BitOperations.IsPow2((int)parameter)))
+        foreach (Parameter parameter in typeof(Parameters).GetFields().Select(field => field.GetValue(null)).OfType<Parameter>())
         {
-            Assert.Contains(KvParameterNames.NameOf(parameter), document, StringComparison.Ordinal);
+            Assert.Contains(parameter.Name, document, StringComparison.Ordinal);
         }
     }
 

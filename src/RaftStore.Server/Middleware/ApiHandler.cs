@@ -47,6 +47,7 @@ internal static class ApiHandlerExtensions
         routes.MapMethods(pattern, methods, async context =>
         {
             ApiRequest request = ApiRequest.Of(context);
-            request.Problem = await handler(context, request);
+            Problem? malformed = request.Policy is { Parameters: { } known, ChecksOwnQuery: false } ? Parameter.CheckQuery(request.Target, known) : null;
+            request.Problem = malformed ?? await handler(context, request);
         });
 }

@@ -44,6 +44,12 @@ internal sealed record EndpointPolicy
     /// <summary>Checks the length of a request body.</summary>
     public BodyLimit BodyLimit { get; init; } = BodyLimits.SmallJson;
 
+    /// <summary>The endpoint's query parameters and headers. The query is checked against them before the handler runs; null if it is not checked.</summary>
+    public Parameter[]? Parameters { get; init; }
+
+    /// <summary>True if the handler checks the query itself, with rules that go beyond single <see cref="Parameters"/>.</summary>
+    public bool ChecksOwnQuery { get; init; }
+
     /// <summary>The format of the endpoint's errors; null for <c>application/problem+json</c>.</summary>
     public IErrorFormat? ErrorFormat { get; init; }
 
@@ -100,6 +106,10 @@ internal static class EndpointConventions
     /// <summary>Sets <see cref="EndpointPolicy.IsLongRunning"/>.</summary>
     public static T AsLongRunning<T>(this T endpoint)
         where T : IEndpointConventionBuilder => endpoint.WithPolicy(policy => policy with { IsLongRunning = true });
+
+    /// <summary>Sets <see cref="EndpointPolicy.ChecksOwnQuery"/>.</summary>
+    public static T WithOwnQueryCheck<T>(this T endpoint)
+        where T : IEndpointConventionBuilder => endpoint.WithPolicy(policy => policy with { ChecksOwnQuery = true });
 
     /// <summary>Marks a health check or similar endpoint. Monitoring systems may call the endpoint by any host name, at any rate and in any node
     /// state.</summary>

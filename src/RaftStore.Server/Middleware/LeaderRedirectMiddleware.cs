@@ -4,9 +4,6 @@ namespace RaftStore.Server.Middleware;
 /// not.</summary>
 internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService node, CommonHeaders common)
 {
-    /// <summary>The name of the query parameter that asks for a redirect. No endpoint may use this parameter name for anything else.</summary>
-    public const string Parameter = "redirect";
-
     /// <summary>Redirects the request, or passes it on if this node is the leader or does not know the leader's address.</summary>
     public Task InvokeAsync(HttpContext context)
     {
@@ -34,28 +31,20 @@ internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService
 
     private static Problem? Parse(ApiRequest request, out bool wantsLeader)
     {
-        wantsLeader = false;
-        QueryReader query = new(request.Target.Query);
-        if (!query.Seek(Parameter))
+        wantsLeader = Parameters.Redirect.IsSet(request.Target);
+        if (!Parameters.Redirect.TryFind(request.Target, out QueryReader given))
         {
             return null;
         }
 
         if (request.Policy.NodeState < RequiredNodeState.Running)
         {
-            return QueryReader.Unknown(Parameter);
+            return Parameter.Unknown(given.Name);
         }
 
-        if (query.HasValue && query.Value is not ("true" or "false"))
-        {
-            return new Problem(ProblemType.InvalidParameter, $"'{Parameter}' must be true or false.");
-        }
-
-        wantsLeader = query.Value is not "false";
-        query = new QueryReader(request.Target.Query);
-        return wantsLeader && query.Seek("consistency") && query.Value is "stale"
-            ? new Problem(ProblemType.InvalidParameter, $"'{Parameter}' contradicts consistency=stale, which reads from the node that was asked.")
-            : null;
+        return wantsLeader && Parameters.IsStale(request.Target)
+            ? Parameter.Invalid("'redirect' contradicts consistency=stale, which reads from the node that was asked.")
+            : Parameters.Redirect.Check(request.Target, given, isRepeated: false);
     }
 
     private string? OtherLeaderAddress()

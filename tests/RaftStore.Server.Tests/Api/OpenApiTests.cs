@@ -59,6 +59,17 @@ public sealed partial class OpenApiTests(OneNode node)
         }
     }
 
+    [Fact]
+    public async Task Document_Parameters_StateTheirLimitsAndChoices()
+    {
+        Dictionary<string, JsonNode> schemas = (await DocumentAsync())["paths"]!["/v1/kv"]!["get"]!["parameters"]!.AsArray()
+            .ToDictionary(one => (string)one!["name"]!, one => one!["schema"]!);
+
+        Assert.Equal((1, 1000), ((int)schemas["limit"]["minimum"]!, (int)schemas["limit"]["maximum"]!));
+        Assert.Equal("""["linearizable","stale"]""", schemas["consistency"]["enum"]!.ToJsonString());
+        Assert.Contains("key64", schemas);
+    }
+
     private static string? SchemaOf(JsonNode? body, string mediaType) => (string?)body?["content"]?[mediaType]?["schema"]?["$ref"];
 
     [GeneratedRegex("{(.*?)}")]

@@ -1,3 +1,5 @@
+using RaftStore.Server.Api.Http;
+using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 
@@ -69,6 +71,14 @@ public sealed class ParameterTests(OneNode node)
     [InlineData("GET", "/v1/leases?keys=true", "'keys'")]
     [InlineData("GET", "/v1/leases/1?keys=maybe", "'keys'")]
     [InlineData("GET", "/v1/leases/1?consistency=x", "'consistency'")]
+    [InlineData("GET", "/v1/leases?limit=2147483648", "above 0")]
+    [InlineData("PUT", "/v1/kv/x?lease=9223372036854775808", "other than 0")]
+    [InlineData("GET", "/v1/locks/x?lease=-1", "your claim's lease")]
+    [InlineData("GET", "/v1/locks/x?wait=1s", "needs 'lease'")]
+    [InlineData("GET", "/v1/locks/x?lease=1&consistency=stale", "'consistency' is not a parameter")]
+    [InlineData("DELETE", "/v1/locks/x?token=0", "'token' is missing")]
+    [InlineData("GET", "/v1/status?at=1&at=1", "given once")]
+    [InlineData("GET", "/v1/auth/users?If-Match=1", "'If-Match'")]
     public async Task Parameter_UnknownMalformedOrContradicting_Is400NamingIt(string method, string target, string named) =>
         Assert.Contains(named, ProblemAssert.Is(ProblemType.InvalidParameter, await node.RawTargetAsync(method, target), isWrite: method != "GET"),
             StringComparison.Ordinal);
@@ -90,6 +100,31 @@ public sealed class ParameterTests(OneNode node)
 
         ProblemAssert.Is(ProblemType.MethodNotAllowed, response, isWrite: true);
         Assert.Equal(allow, response.Headers["Allow"]);
+    }
+
+    [Theory]
+    [InlineData(-1)]
+    [InlineData(long.MinValue)]
+    [InlineData(long.MaxValue)]
+    public async Task Lease_AnyNumberButZero_IsAnId(long id) =>
+        ProblemAssert.Is(ProblemType.LeaseNotFound, await node.RawTargetAsync("PUT", $"/v1/kv/x?lease={id}"), isWrite: true);
+
+    [Fact]
+    public void Values_OfAPutOrGet_AreCheckedAndReadWithoutAllocating()
+    {
+        RequestTarget target = RequestTarget.Parse("/v1/kv?key64=YQ&consistency=stale&min_revision=7&lease=-1&prev");
+        long allocated = 0;
+
+        // The first round warms up.
+        for (int round = 0; round < 2; round++)
+        {
+            long before = GC.GetAllocatedBytesForCurrentThread();
+            bool isRead = KeyQuery.CheckValues(target) is null && KeyQuery.ConstraintsOf(target).MinRevision == 7 && Parameters.Lease.Of(target) == -1;
+            allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+            Assert.True(isRead);
+        }
+
+        Assert.Equal(0, allocated);
     }
 
     [Fact]

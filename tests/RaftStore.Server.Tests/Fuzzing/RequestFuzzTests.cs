@@ -18,39 +18,18 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Fuzzing;
 
 /// <summary>Random input from unauthenticated clients: requests, bodies, cursors, DNS answers, bytes on the peer port.</summary>
-[Trait("Category", "Fuzz")]
-[Trait("Speed", "Slow")]
 public sealed class RequestFuzzTests
 {
     [Fact]
-    public void Bodies_AnyBytes_AreReadOrRefused()
-    {
-        byte[][] samples =
-        [
-            """{"name":"n4","peer":"127.0.0.1:7504","client":"http://127.0.0.1:7404","promote":false,"instance":"00112233445566aa"}"""u8.ToArray(),
-            """{"to":"n2"}"""u8.ToArray(),
-            """{"historyAge":"90s","keyBytesMax":8,"quotaBytes":1073741824}"""u8.ToArray(),
-            """{"to":["n2"],"from":["n3","n2"],"drop":true,"delayMs":5,"stallLogMs":7,"tickFactor":1.5}"""u8.ToArray(),
-            """{"permissions":[{"prefix64":"AA","access":"read"},{"start":"a","end":"b","access":"write"}],"admin":["auth"]}"""u8.ToArray(),
-            """{"compare":[{"key":"YQ==","target":"value","op":"=","value":"YQ=="}],"success":[{"txn":{"failure":[{"get":{"end":"YQ=="}}]}}]}"""u8.ToArray(),
-        ];
-        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
-            41,
-            samples,
-            bytes => string.Join(
-                " | ",
-                (JsonBody.Parse(bytes, out Contracts.AddMemberRequest member) ?? MembersJson.Validate(member, out _))?.Detail ?? "a member",
-                (JsonBody.Parse(bytes, out Dictionary<string, JsonElement> settings) ?? SettingsJson.Validate(settings, []))?.Detail ?? "settings",
-                (JsonBody.Parse(bytes, out Contracts.FaultsRequest faults) ?? FaultsJson.Validate(faults, out _))?.Detail ?? "faults",
-                (JsonBody.Parse(bytes, out Contracts.PutRoleRequest role) ?? AuthJson.Validate(role, "r", out _))?.Detail ?? "a role",
-                (JsonBody.Parse(bytes, out Contracts.TransactionRequest txn, TransactionParser.Limits) ?? TransactionParser.Parse(txn, out _))?.Detail
-                    ?? "a transaction"),
-            maxAllocatedBytes: 256 << 10).Run();
-
-        Assert.True(places.Count >= 20, string.Join('\n', places));
-    }
+    [Trait("Category", "Fuzz")]
+    public void Bodies_AnyBytes_AreReadOrRefused() => FuzzBodies(inputs: 5_000);
 
     [Fact]
+    [Trait("Category", "Extended")]
+    public void Bodies_ManyMoreInputs_AreReadOrRefused() => FuzzBodies(Fuzzer.OrdinaryInputs);
+
+    [Fact]
+    [Trait("Category", "Fuzz")]
     public void Targets_AnyBytes_AreParsedOrRefused()
     {
         byte[][] samples =
@@ -63,7 +42,6 @@ public sealed class RequestFuzzTests
         HeaderDictionary headers = new();
         using RequestBodyBudget arriving = new(1 << 20, TimeProvider.System, static () => false);
         using BodyBuffer buffer = new(arriving);
-        KvRequest request = new(buffer);
         IReadOnlyDictionary<string, int> places = Fuzzer.Of(
             42,
             samples,
@@ -76,9 +54,10 @@ public sealed class RequestFuzzTests
                     return $"elsewhere {hasDots}";
                 }
 
-                request.Reset();
-                Problem? problem = KvRequestParser.Parse(target, request);
-                return $"{problem?.Detail ?? $"parsed {hasDots}"} | {target.HasKey} {request.Given}";
+                using KvRequest request = new(buffer);
+                Problem? problem = request.Parse(target);
+                string given = string.Join(',', KeyQuery.List.Rows.Union(KeyQuery.Put.Rows).Where(row => row.IsIn(target)).Select(row => row.Name));
+                return $"{problem?.Detail ?? $"parsed {hasDots}"} | {target.HasKey} {given}";
             },
             maxAllocatedBytes: 256 << 10).Run();
 
@@ -86,6 +65,7 @@ public sealed class RequestFuzzTests
     }
 
     [Fact]
+    [Trait("Category", "Fuzz")]
     public void Cursors_AnyText_AreReadOrRefused()
     {
         ulong digest = ListCursor.Digest(KeyRange.From(default), reverse: false, keysOnly: false);
@@ -99,6 +79,7 @@ public sealed class RequestFuzzTests
     }
 
     [Fact]
+    [Trait("Category", "Fuzz")]
     public void Handshakes_AnyBytes_AreJudgedOrRefused()
     {
         PeerIdentity self = new(new ClusterId(5), new NodeId(1), "n1", "http://c1", "h1:1");
@@ -121,6 +102,7 @@ public sealed class RequestFuzzTests
     }
 
     [Fact]
+    [Trait("Category", "Fuzz")]
     public void PeerPort_AnyBytes_AreFramesOrRefused()
     {
         byte[] frame = new byte[40];
@@ -155,5 +137,34 @@ public sealed class RequestFuzzTests
             inputs: 5_000).Run();
 
         Assert.True(places.Count >= 2, string.Join('\n', places));
+    }
+
+    private static void FuzzBodies(int inputs)
+    {
+        byte[][] samples =
+        [
+            """{"name":"n4","peer":"127.0.0.1:7504","client":"http://127.0.0.1:7404","promote":false,"instance":"00112233445566aa"}"""u8.ToArray(),
+            """{"to":"n2"}"""u8.ToArray(),
+            """{"historyAge":"90s","keyBytesMax":8,"quotaBytes":1073741824}"""u8.ToArray(),
+            """{"to":["n2"],"from":["n3","n2"],"drop":true,"delayMs":5,"stallLogMs":7,"tickFactor":1.5}"""u8.ToArray(),
+            """{"permissions":[{"prefix64":"AA","access":"read"},{"start":"a","end":"b","access":"write"}],"admin":["auth"]}"""u8.ToArray(),
+            """{"compare":[{"key":"YQ==","target":"value","op":"=","value":"YQ=="}],"success":[{"txn":{"failure":[{"get":{"end":"YQ=="}}]}}]}"""u8.ToArray(),
+        ];
+        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+            41,
+            samples,
+            bytes => string.Join(
+                " | ",
+                (JsonBody.Parse(bytes, out Contracts.AddMemberRequest member) ?? MembersJson.Validate(member, out _))?.Detail ?? "a member",
+                (JsonBody.Parse(bytes, out Dictionary<string, JsonElement> settings) ?? SettingsJson.Validate(settings, []))?.Detail ?? "settings",
+                (JsonBody.Parse(bytes, out Contracts.FaultsRequest faults) ?? FaultsJson.Validate(faults, out _))?.Detail ?? "faults",
+                (JsonBody.Parse(bytes, out Contracts.PutRoleRequest role) ?? AuthJson.Validate(role, "r", out _))?.Detail ?? "a role",
+                (JsonBody.Parse(bytes, out Contracts.TransactionRequest txn, TransactionParser.Limits) ?? TransactionParser.Parse(txn, out _))?.Detail
+                    ?? "a transaction"),
+            inputs: inputs,
+            maxAllocatedBytes: 256 << 10,
+            test: nameof(Bodies_AnyBytes_AreReadOrRefused)).Run();
+
+        Assert.True(places.Count >= 20, string.Join('\n', places));
     }
 }

@@ -51,8 +51,8 @@ public sealed class SmallPartsTests
         const int MaxCapacity = 4096 - 12;
         AskedWriter writer = new();
 
-        writer.WriteBase64String(new byte[100_000]);
-        writer.WriteUtf8String(new byte[100_000]);
+        writer.WriteShortString(new byte[100_000], utf8: false);
+        writer.WriteShortString(new byte[100_000], utf8: true);
 
         Assert.InRange(writer.MaxAsked, 1, MaxCapacity);
     }

@@ -15,6 +15,6 @@ internal sealed class BackupsEndpoint(CommonHeaders common, BackupScheduler? bac
             .Describe<BackupStatus>("Show the automatic backups");
     }
 
-    private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request) => QueryReader.ParseFlag(request.Target, known: null, out _)
-        ?? common.WriteJson(context.Response, backups is null ? new BackupStatus() : await backups.DescribeAsync());
+    private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request) =>
+        common.WriteJson(context.Response, backups is null ? new BackupStatus() : await backups.DescribeAsync());
 }

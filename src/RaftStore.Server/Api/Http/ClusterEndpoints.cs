@@ -32,17 +32,12 @@ internal sealed class ClusterEndpoints(
         routes.MapGetAndHead("/v1/cluster", ClusterAsync).RequireNodeState(RequiredNodeState.Bootstrapped)
             .Describe<ClusterStatus>("Show the members and the leader");
         routes.MapGetAndHead("/v1/status", StatusAsync).RequireNodeState(RequiredNodeState.None).WithMetricName("status")
-            .Describe<Contracts.NodeStatus>("Show this node's status", "at");
+            .Describe<Contracts.NodeStatus>("Show this node's status", [Parameters.At]);
     }
 
     /// <summary>Handles <c>GET /v1/cluster</c>: the leader's view of every member, or this node's view if there is no leader.</summary>
     private async ValueTask<Problem?> ClusterAsync(HttpContext context, ApiRequest request)
     {
-        if (new QueryReader(request.Target.Query) is var query && query.Next())
-        {
-            return QueryReader.Unknown(query.Name);
-        }
-
         ClusterView view = await host.DescribeClusterAsync();
         string? leader = view.Members.FirstOrDefault(member => !view.Leader.IsNone && member.Member.Id == view.Leader)?.Member.Name;
         ZoneFailureTolerance zones = new(Voters(member => !member.IsOutgoing), Voters(member => !member.IsIncoming));
@@ -64,21 +59,7 @@ internal sealed class ClusterEndpoints(
 
     private Problem? Status(HttpContext context, ApiRequest request)
     {
-        long at = -1;
-        QueryReader query = new(request.Target.Query);
-        while (query.Next())
-        {
-            if (query.Name is not "at")
-            {
-                return QueryReader.Unknown(query.Name);
-            }
-
-            if (at >= 0 || !long.TryParse(query.Value, NumberStyles.None, CultureInfo.InvariantCulture, out at))
-            {
-                return new Problem(ProblemType.InvalidParameter, "'at' must be an applied index, given once.");
-            }
-        }
-
+        long at = Parameters.At.Of(request.Target) ?? -1;
         if (host.StatusOrNull is not { } status)
         {
             return common.WriteJson(context.Response, new StartupStatus(

@@ -15,11 +15,6 @@ internal sealed class CompactEndpoint(KvService store, BodyReader bodies, Common
 
     private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
-        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
-        {
-            return malformed;
-        }
-
         (CompactRequest body, Problem? invalid) = await bodies.ReadJsonAsync<CompactRequest>(context, request);
         if (invalid is not null || body.Revision < 0)
         {

@@ -26,11 +26,6 @@ internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, Common
             return new Problem(ProblemType.NotFound, "Fault injection is off on this node: start it with --enable-fault-injection.");
         }
 
-        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
-        {
-            return malformed;
-        }
-
         string method = context.Request.Method;
         FaultPlan plan = faults.Plan;
         if (HttpMethods.IsPost(method))

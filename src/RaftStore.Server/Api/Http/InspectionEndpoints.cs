@@ -8,23 +8,24 @@ using RaftStore.Services.Inspection;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Overviews for operators and the dashboard: prefixes, locks, traffic and events.</summary>
-internal sealed class InspectionEndpoints(
-    KvService store, NodeService node, KeyTreeService prefixes, TrafficSampler traffic, BodyReader bodies, CommonHeaders common)
+internal sealed class InspectionEndpoints(KvService store, NodeService node, KeyTreeService prefixes, TrafficSampler traffic, CommonHeaders common)
 {
-    private const KvParameters ForPrefix = KvParameters.Prefix | KvParameters.Consistency;
     private const int DefaultLimit = 100;
     private const int MaxRanked = 20;
 
+    private static readonly KeyQuery ForLargest = new("this request", [Parameters.Prefix, Parameters.Consistency]);
+    private static readonly KeyQuery ForLocks = ForLargest with { Rows = [.. ForLargest.Rows, Parameters.Limit] };
+    private static readonly KeyQuery ForPrefixes = ForLocks with { Rows = [.. ForLocks.Rows, Parameters.Cursor] };
+
     public void Map(IEndpointRouteBuilder app)
     {
-        const string Prefix = "prefix prefix64 consistency";
         RouteGroupBuilder routes = app.MapApiGroup("Inspection", "inspection", RequiredPermission.Authenticated);
-        routes.MapGet("/v1/prefixes", PrefixesAsync).RequirePermission(RequiredPermission.Keys)
-            .Describe<PrefixPage>("List the keys and prefixes one level below a prefix", $"{Prefix} limit cursor");
-        routes.MapGet("/v1/prefixes/largest", LargestAsync).RequirePermission(RequiredPermission.Keys)
-            .Describe<PrefixSizes>("Show the largest keys and prefixes below a prefix", Prefix);
-        routes.MapGet("/v1/locks", LocksAsync)
-            .Describe<LockList>("List the held locks with their waiters", $"{Prefix} limit");
+        routes.MapGet("/v1/prefixes", PrefixesAsync).RequirePermission(RequiredPermission.Keys).WithOwnQueryCheck()
+            .Describe<PrefixPage>("List the keys and prefixes one level below a prefix", ForPrefixes.Rows);
+        routes.MapGet("/v1/prefixes/largest", LargestAsync).RequirePermission(RequiredPermission.Keys).WithOwnQueryCheck()
+            .Describe<PrefixSizes>("Show the largest keys and prefixes below a prefix", ForLargest.Rows);
+        routes.MapGet("/v1/locks", LocksAsync).WithOwnQueryCheck()
+            .Describe<LockList>("List the held locks with their waiters", ForLocks.Rows);
         routes.MapGet("/v1/traffic", TrafficAsync).RequirePermission(RequiredPermission.Metrics)
             .Describe<TrafficReport>("Show this node's hottest keys and busiest clients");
         routes.MapGet("/v1/events", EventsAsync).RequireNodeState(RequiredNodeState.None)
@@ -33,42 +34,38 @@ internal sealed class InspectionEndpoints(
 
     /// <summary>Handles <c>GET /v1/prefixes</c>.</summary>
     private ValueTask<Problem?> PrefixesAsync(HttpContext context, ApiRequest request) =>
-        ReadAsync(context, request, ForPrefix | KvParameters.Limit | KvParameters.Cursor, (query, reader) =>
+        ReadAsync(context, request, ForPrefixes, (prefix, reader) =>
         {
-            if (!Base64Url.IsValid(query.Cursor))
+            string? cursor = Parameters.Cursor.Of(request.Target);
+            if (!Base64Url.IsValid(cursor))
             {
                 return new(new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it."));
             }
 
-            long keys = reader.Read(new RangeQuery(query.Range)).Count();
-            List<PrefixNode> entries = KeyTreeService.List(reader, query.Prefix ?? [], Base64Url.DecodeFromChars(query.Cursor), query.Limit, out byte[]? next);
+            long keys = reader.Read(new RangeQuery(KeyQuery.RangeOf(request.Target))).Count();
+            List<PrefixNode> entries = KeyTreeService.List(reader, prefix, Base64Url.DecodeFromChars(cursor), LimitOf(request), out byte[]? next);
             PrefixPage page = new(reader.View.Revision, keys, [.. entries.Select(Describe)], next is null ? null : Base64Url.EncodeToString(next));
             return new(common.WriteJson(context.Response, page, page.Revision));
         });
 
     /// <summary>Handles <c>GET /v1/prefixes/largest</c>.</summary>
-    private ValueTask<Problem?> LargestAsync(HttpContext context, ApiRequest request) => ReadAsync(context, request, ForPrefix, async (query, reader) =>
+    private ValueTask<Problem?> LargestAsync(HttpContext context, ApiRequest request) => ReadAsync(context, request, ForLargest, async (prefix, reader) =>
     {
-        PrefixUsage usage = await prefixes.MeasureAsync(reader, query.Prefix ?? [], context.RequestAborted);
+        PrefixUsage usage = await prefixes.MeasureAsync(reader, prefix, context.RequestAborted);
         return common.WriteJson(context.Response, new PrefixSizes(usage.Revision, usage.Keys, usage.Bytes, [.. usage.Largest.Select(Describe)]));
     });
 
     /// <summary>Handles <c>GET /v1/locks</c>.</summary>
     private ValueTask<Problem?> LocksAsync(HttpContext context, ApiRequest request) =>
-        ReadAsync(context, request, ForPrefix | KvParameters.Limit, (query, reader) =>
+        ReadAsync(context, request, ForLocks, (prefix, reader) =>
         {
-            List<HeldLock> locks = HeldLocks.List(reader, query.Prefix ?? [], query.Limit, out bool more);
+            List<HeldLock> locks = HeldLocks.List(reader, prefix, LimitOf(request), out bool more);
             return new(common.WriteJson(context.Response, new LockList([.. locks.Select(held => Describe(held, reader.View))], more), reader.View.Revision));
         });
 
     /// <summary>Handles <c>GET /v1/traffic</c>.</summary>
     private ValueTask<Problem?> TrafficAsync(HttpContext context, ApiRequest request)
     {
-        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
-        {
-            return new(malformed);
-        }
-
         TrafficEstimate sampled = traffic.Read();
         return new(common.WriteJson(context.Response, new TrafficReport(
             sampled.DurationMs,
@@ -80,12 +77,14 @@ internal sealed class InspectionEndpoints(
     }
 
     /// <summary>Handles <c>GET /v1/events</c>.</summary>
-    private ValueTask<Problem?> EventsAsync(HttpContext context, ApiRequest request) => new(QueryReader.ParseFlag(request.Target, known: null, out _)
-        ?? common.WriteJson(context.Response, new ClusterEventList(
+    private ValueTask<Problem?> EventsAsync(HttpContext context, ApiRequest request) => new(
+        common.WriteJson(context.Response, new ClusterEventList(
         [
             .. node.Events.Select(one =>
                 new ClusterEvent(one.Time, Environment.TickCount64 - one.TickMs, one.Kind, one.Term, one.Member.ToString(), one.Name, one.Reason)),
         ])));
+
+    private static int LimitOf(ApiRequest request) => (int?)Parameters.Limit.Of(request.Target) ?? DefaultLimit;
 
     private static PrefixEntry Describe(PrefixNode entry) => new(entry.Key, entry.IsPrefix, entry.Keys, entry.Bytes);
 
@@ -100,17 +99,16 @@ internal sealed class InspectionEndpoints(
         return new LockQueueInfo(held.Name, held.IsEtcd ? "etcd" : "http", held.Claims[0].Token, claims[0], held.Waiting, claims[1..]);
     }
 
-    /// <summary>Parses the query, and responds from a reader that checks the caller's permissions.</summary>
-    private async ValueTask<Problem?> ReadAsync(
-        HttpContext context, ApiRequest request, KvParameters allowed, Func<KvRequest, KvReader, ValueTask<Problem?>> respond)
+    /// <summary>Checks the query, and responds for its prefix from a reader that checks the caller's permissions.</summary>
+    private async ValueTask<Problem?> ReadAsync(HttpContext context, ApiRequest request, KeyQuery query, Func<byte[], KvReader, ValueTask<Problem?>> respond)
     {
-        using KvRequest query = new(bodies.NewBuffer()) { Limit = DefaultLimit };
-        if ((KvRequestParser.Parse(request.Target, query) ?? KvRequestParser.CheckAllowed(query, allowed, "this request")) is { } malformed)
+        if (query.Check(request.Target) is { } malformed)
         {
             return malformed;
         }
 
-        using ReadOutcome read = await store.ScanAsync(request.Call, query.Constraints with { IsInspection = true });
-        return KvReadHandler.SetStaleness(context.Response, read) ?? SlowClientLimiter.Check(context) ?? await respond(query, read.Reader!);
+        using ReadOutcome read = await store.ScanAsync(request.Call, KeyQuery.ConstraintsOf(request.Target) with { IsInspection = true });
+        return KvReadHandler.SetStaleness(context.Response, read) ?? SlowClientLimiter.Check(context)
+            ?? await respond(Parameters.Prefix.Of(request.Target) ?? [], read.Reader!);
     }
 }

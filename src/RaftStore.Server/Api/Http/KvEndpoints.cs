@@ -29,25 +29,23 @@ internal sealed class KvEndpoints
 
     public void Map(IEndpointRouteBuilder app)
     {
-        const string Key = "key key64";
-        const string Bounds = "prefix prefix64 start start64 end end64";
-        const string Read = "encoding revision consistency min_revision max_staleness If-None-Match";
-        const string Write = "encoding prev If-Match If-None-Match";
-        RouteGroupBuilder routes = app.MapApiGroup("Keys", "range", RequiredPermission.Keys);
+        RouteGroupBuilder routes = app.MapApiGroup("Keys", "range", RequiredPermission.Keys).WithOwnQueryCheck();
         RouteGroupBuilder key = routes.MapGroup("").WithMetricName("key").WithPolicy(policy => policy with { RunsInline = true });
         key.MapGetAndHead("/v1/kv/{**key}", HandleAsync)
-            .Describe<Contracts.KvItem>("Read a key: its raw value, or the item with Accept: application/json", Read, isRawByDefault: true);
+            .Describe<Contracts.KvItem>("Read a key: its raw value, or the item with Accept: application/json", InPath(KeyQuery.Get), isRawByDefault: true);
         key.MapPut("/v1/kv/{**key}", HandleAsync).WithBodyLimit(_store.CheckValueAsync)
-            .Describe<Stream, PutKeyResponse>("Write a key", $"{Write} ttl lease");
+            .Describe<Stream, PutKeyResponse>("Write a key", InPath(KeyQuery.Put));
         key.MapDelete("/v1/kv/{**key}", HandleAsync)
-            .Describe<DeleteResponse>("Delete a key", Write);
+            .Describe<DeleteResponse>("Delete a key", InPath(KeyQuery.Delete));
 
         routes.MapGetAndHead("/v1/kv", HandleAsync)
-            .Describe<ListResponse>("List a range, or read the key in the query", $"{Bounds} limit cursor reverse keys_only count_only {Key} {Read}");
+            .Describe<ListResponse>("List a range, or read the key in the query", [.. KeyQuery.List.Rows.Union(KeyQuery.Get.Rows)]);
         routes.MapPut("/v1/kv", HandleAsync).WithBodyLimit(_store.CheckValueAsync)
-            .Describe<Stream, PutKeyResponse>("Write the key in the query", $"{Key} {Write} ttl lease");
+            .Describe<Stream, PutKeyResponse>("Write the key in the query", KeyQuery.Put.Rows);
         routes.MapDelete("/v1/kv", HandleAsync)
-            .Describe<DeleteResponse>("Delete a range, or the key in the query", $"{Bounds} {Key} {Write}");
+            .Describe<DeleteResponse>("Delete a range, or the key in the query", [.. KeyQuery.DeleteRange.Rows, .. KeyQuery.Delete.Rows]);
+
+        static Parameter[] InPath(KeyQuery query) => [.. query.Rows.Where(row => row != Parameters.Key)];
     }
 
     /// <summary>Returns the error to respond with, or null if the response has been written.</summary>
@@ -58,7 +56,7 @@ internal sealed class KvEndpoints
         bool isPut = HttpMethods.IsPut(method);
         KvRequest request = _pool.Get();
         request.Received = received;
-        Problem? malformed = KvRequestParser.Parse(received.Target, request) ?? CheckForm(request, isRead, isPut);
+        Problem? malformed = request.Parse(received.Target) ?? CheckForm(request, isRead, isPut);
         if (malformed is null && !isPut && context.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true })
         {
             malformed = new Problem(ProblemType.InvalidRequest, $"A {method} here must not have a body.");
@@ -86,11 +84,10 @@ internal sealed class KvEndpoints
 
     private static Problem? CheckForm(KvRequest request, bool isRead, bool isPut)
     {
+        RequestTarget target = request.Target;
         if (request.HasKey)
         {
-            return isRead ? KvRequestParser.CheckAllowed(request, KvParameterNames.ForGet, "a read of one key")
-                : isPut ? KvRequestParser.CheckAllowed(request, KvParameterNames.ForPut, "a write of one key")
-                : KvRequestParser.CheckAllowed(request, KvParameterNames.ForDelete, "the deletion of one key");
+            return (isRead ? KeyQuery.Get : isPut ? KeyQuery.Put : KeyQuery.Delete).CheckApplies(target);
         }
 
         if (isPut)
@@ -100,12 +97,12 @@ internal sealed class KvEndpoints
 
         if (isRead)
         {
-            return KvRequestParser.CheckAllowed(request, KvParameterNames.ForList, "a list");
+            return KeyQuery.List.CheckApplies(target);
         }
 
-        bool isBounded = request.Prefix is { Length: > 0 } || request.Start is { Length: > 0 } || request.End is not null;
+        bool isBounded = Parameters.Prefix.Of(target) is { Length: > 0 } || Parameters.Start.Of(target) is { Length: > 0 } || Parameters.End.IsIn(target);
         return isBounded
-            ? KvRequestParser.CheckAllowed(request, KvParameterNames.ForDeleteRange, "the deletion of a range")
+            ? KeyQuery.DeleteRange.CheckApplies(target)
             : new Problem(ProblemType.InvalidParameter,
                 "A DELETE of a range needs a 'prefix', 'start' or 'end' that is not empty. To delete every key, use start=%00.");
     }

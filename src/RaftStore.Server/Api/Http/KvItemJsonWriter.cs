@@ -18,13 +18,13 @@ internal static class KvItemJsonWriter
     {
         bool plain = utf8 && Utf8.IsValid(item.Key.Span) && (keysOnly || Utf8.IsValid(item.Value.Span));
         writer.Write("{\"key\":"u8);
-        WriteShort(writer, item.Key.Span, plain);
+        writer.WriteShortString(item.Key.Span, plain);
         if (!keysOnly)
         {
             writer.Write(",\"value\":"u8);
             if (item.Value.Length <= ShortValueBytes)
             {
-                WriteShort(writer, item.Value.Span, plain);
+                writer.WriteShortString(item.Value.Span, plain);
             }
             else if (!await writer.WriteLongStringAsync(item.Value, plain))
             {
@@ -57,17 +57,5 @@ internal static class KvItemJsonWriter
         }
 
         writer.Write("}"u8);
-    }
-
-    private static void WriteShort(PipeWriter writer, ReadOnlySpan<byte> bytes, bool plain)
-    {
-        if (plain)
-        {
-            writer.WriteUtf8String(bytes);
-        }
-        else
-        {
-            writer.WriteBase64String(bytes);
-        }
     }
 }

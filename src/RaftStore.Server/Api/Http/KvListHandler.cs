@@ -21,22 +21,25 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
             return new Problem(ProblemType.InvalidCondition, "If-Match and If-None-Match apply to one key, not to a range.");
         }
 
-        KeyRange range = request.Range;
+        RequestTarget target = request.Target;
+        KeyRange range = KeyQuery.RangeOf(target);
+        (bool reverse, bool keysOnly) = (Parameters.Reverse.IsSet(target), Parameters.KeysOnly.IsSet(target));
+        (bool countOnly, string? cursorText) = (Parameters.CountOnly.IsSet(target), Parameters.Cursor.Of(target));
         ulong digest = 0;
         ListCursor cursor = default;
-        if (!request.CountOnly)
+        if (!countOnly)
         {
-            digest = ListCursor.Digest(range, request.Reverse, request.KeysOnly);
-            if (request.Cursor is not null && ListCursor.TryDecode(request.Cursor, digest, out cursor) is { } badCursor)
+            digest = ListCursor.Digest(range, reverse, keysOnly);
+            if (cursorText is not null && ListCursor.TryDecode(cursorText, digest, out cursor) is { } badCursor)
             {
                 return badCursor;
             }
         }
 
-        ReadConstraints constraints = request.Constraints;
-        if (request.Cursor is not null)
+        ReadConstraints constraints = KeyQuery.ConstraintsOf(target);
+        if (cursorText is not null)
         {
-            if (request.Revision is { } requested && requested != cursor.Revision)
+            if (constraints.Revision is { } requested && requested != cursor.Revision)
             {
                 return new Problem(ProblemType.InvalidCursor,
                     $"The cursor belongs to revision {cursor.Revision}, but the request asks for {requested}. Leave 'revision' out, or keep it as it was.");
@@ -51,7 +54,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
             return refused;
         }
 
-        range = request.Cursor is null ? range : cursor.Resolve(read.Reader!, range).Rest(range, request.Reverse);
+        range = cursorText is null ? range : cursor.Resolve(read.Reader!, range).Rest(range, reverse);
         long revision = constraints.Revision ?? read.View!.Revision;
         bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
         RangeCursor items = read.Reader!.Read(new RangeQuery(range)
@@ -59,12 +62,12 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
             // Revision 0 means the empty store in this API, but the latest revision in a RangeQuery. If the client asks for revision 0, read revision 1, at
             // which the store is also empty.
             Revision = Math.Max(revision, 1),
-            Limit = request.Limit > 0 || isStream ? request.Limit : KvRequest.MaxLimit,
-            IsDescending = request.Reverse,
-            KeysOnly = request.KeysOnly,
+            Limit = (int?)Parameters.Limit.Of(target) ?? (isStream ? 0 : Parameters.MaxLimit),
+            IsDescending = reverse,
+            KeysOnly = keysOnly,
         });
         common.Apply(context.Response, read.View!.Revision);
-        if (request.CountOnly)
+        if (countOnly)
         {
             WriteCount(context.Response, revision, items.Count());
             return null;
@@ -87,10 +90,10 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         if (page.More)
         {
             writer.Write(",\"cursor\":"u8);
-            writer.WriteUtf8String(Encoding.ASCII.GetBytes(new ListCursor(revision, digest, page.LastKey).Encode()));
+            writer.WriteShortString(Encoding.ASCII.GetBytes(new ListCursor(revision, digest, page.LastKey).Encode()), utf8: true);
         }
 
-        writer.Write(",\"items\":["u8);
+        writer.Write(",\"items\":"u8);
     }
 
     private static void WriteErrorLine(PipeWriter writer, Problem problem)
@@ -111,16 +114,12 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         context.Response.ContentType = MediaTypes.Json;
         PipeWriter writer = context.Response.BodyWriter;
         WritePageHead(writer, page, revision, digest);
-        foreach ((int i, KvItem item) in items.Items().Take(page.Items).Index())
+        bool utf8 = Parameters.IsUtf8(request.Target);
+        if (await context.Response.WriteListAsync(items.Items().Take(page.Items), item => writer.WriteItemAsync(item, items.Query.KeysOnly, utf8)))
         {
-            writer.Write(i == 0 ? ""u8 : ","u8);
-            if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await context.Response.SendAndYieldAsync())
-            {
-                return null;
-            }
+            writer.Write("}"u8);
         }
 
-        writer.Write("]}"u8);
         return null;
     }
 
@@ -137,6 +136,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         context.Response.Headers["RaftStore-Count"] = all.Items.ToString(CultureInfo.InvariantCulture);
         context.Response.ContentType = MediaTypes.Ndjson;
         PipeWriter writer = context.Response.BodyWriter;
+        bool utf8 = Parameters.IsUtf8(request.Target);
         try
         {
             foreach (KvItem item in isHead ? [] : items.Items())
@@ -147,7 +147,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
                     break;
                 }
 
-                if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await context.Response.SendAndYieldAsync())
+                if (!await writer.WriteItemAsync(item, items.Query.KeysOnly, utf8) || !await context.Response.SendAndYieldAsync())
                 {
                     break;
                 }

@@ -30,14 +30,16 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
             return badNoneMatch;
         }
 
-        using ReadOutcome read = await store.ReadAsync(request.Call, request.Constraints with { ReadsKeys = true }, ContinuationThread.EventLoop);
+        ReadConstraints constraints = KeyQuery.ConstraintsOf(request.Target) with { ReadsKeys = true };
+        using ReadOutcome read = await store.ReadAsync(request.Call, constraints, ContinuationThread.EventLoop);
         if (SetStaleness(context.Response, read) is { } refused)
         {
             return refused;
         }
 
         KvView view = read.View!;
-        if (Find(request, read.Reader!, match, out KvItem item, out int valueBytes) is { } absent)
+        long revision = constraints.Revision ?? view.Revision;
+        if (Find(request, read.Reader!, revision, match, out KvItem item, out int valueBytes) is { } absent)
         {
             return absent;
         }
@@ -51,7 +53,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
                 return overloaded;
             }
 
-            read.Reader!.TryGet(request.Key, request.Revision ?? view.Revision, out item);
+            read.Reader!.TryGet(request.Key, revision, out item);
         }
 
         read.Dispose();
@@ -83,10 +85,9 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
 
     /// <summary>Looks up the key. If the value is longer than <see cref="SliceBytes"/>, the returned item omits the value.</summary>
     /// <returns>The error to respond with, or null if <paramref name="item"/> was found.</returns>
-    private static Problem? Find(KvRequest request, KvReader reader, EntityTag match, out KvItem item, out int valueBytes)
+    private static Problem? Find(KvRequest request, KvReader reader, long revision, EntityTag match, out KvItem item, out int valueBytes)
     {
         KvView view = reader.View;
-        long revision = request.Revision ?? view.Revision;
         bool exists = reader.TryGet(request.Key, revision, SliceBytes, out item, out valueBytes);
         if (match.IsGiven && !match.Matches(item.ModRevision))
         {
@@ -124,7 +125,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         if (MediaTypes.Accepts(context.Request.Headers.Accept, MediaTypes.Json))
         {
             response.ContentType = MediaTypes.Json;
-            await response.BodyWriter.WriteItemAsync(item, keysOnly: false, request.Utf8);
+            await response.BodyWriter.WriteItemAsync(item, keysOnly: false, Parameters.IsUtf8(request.Target));
             return;
         }
 

@@ -28,7 +28,7 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
         }
 
         ChangeOutcome outcome = await store.WriteAsync(
-            request.Call, new ZeroCopyPut(request.Value.WithPrefix, request.Key, condition, request.WantsPrevious, request.Lease), ResumeFor(request));
+            request.Call, new ZeroCopyPut(request.Value.WithPrefix, request.Key, condition, WantsPrevious(request), request.Lease), ResumeFor(request));
         if (outcome.Problem is { } refused)
         {
             return refused;
@@ -50,7 +50,7 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
         }
 
         ChangeOutcome outcome = await store.WriteAsync(
-            request.Call, new DeleteCommand(request.Key, condition, request.WantsPrevious), ResumeFor(request));
+            request.Call, new DeleteCommand(request.Key, condition, WantsPrevious(request)), ResumeFor(request));
         if (outcome.Problem is { } refused)
         {
             return refused;
@@ -71,7 +71,7 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
             return new Problem(ProblemType.InvalidCondition, "If-Match and If-None-Match apply to one key, not to a range.");
         }
 
-        ChangeOutcome outcome = await store.WriteAsync(request.Call, new DeleteRangeCommand(request.Range));
+        ChangeOutcome outcome = await store.WriteAsync(request.Call, new DeleteRangeCommand(KeyQuery.RangeOf(request.Target)));
         if (outcome.Problem is { } refused)
         {
             return refused;
@@ -82,8 +82,10 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
         return null;
     }
 
+    private static bool WantsPrevious(KvRequest request) => Parameters.Previous.IsSet(request.Target);
+
     /// <summary>A response with the previous value may be long, so it is written on the thread pool.</summary>
-    private static ContinuationThread ResumeFor(KvRequest request) => request.WantsPrevious ? ContinuationThread.ThreadPool : ContinuationThread.EventLoop;
+    private static ContinuationThread ResumeFor(KvRequest request) => WantsPrevious(request) ? ContinuationThread.ThreadPool : ContinuationThread.EventLoop;
 
     private ValueTask<Problem?> ReadValueAsync(HttpContext context, KvRequest request)
         => context.Request.Headers.ContentEncoding is { Count: > 0 } coding && !string.Equals(coding.ToString(), "identity", StringComparison.OrdinalIgnoreCase)
@@ -95,7 +97,7 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
     private static async ValueTask WriteResponseAsync(HttpResponse response, KvResult result, KvRequest request, bool isPut)
     {
         response.ContentType = MediaTypes.Json;
-        if (!request.WantsPrevious)
+        if (!WantsPrevious(request))
         {
             WriteShort(response, result, isPut);
             return;
@@ -108,7 +110,7 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
         {
             writer.Write("null"u8);
         }
-        else if (!await writer.WriteItemAsync(previous, keysOnly: false, request.Utf8))
+        else if (!await writer.WriteItemAsync(previous, keysOnly: false, Parameters.IsUtf8(request.Target)))
         {
             return;
         }

@@ -14,17 +14,17 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     {
         RouteGroupBuilder routes = app.MapApiGroup("Cluster", "members", RequiredPermission.Members).RequireNodeState(RequiredNodeState.Running);
         routes.MapPost("/v1/cluster/members", AddAsync)
-            .Describe<AddMemberRequest, MemberChangeResponse>("Add a member as a learner", "force");
+            .Describe<AddMemberRequest, MemberChangeResponse>("Add a member as a learner", [Parameters.Force]);
         routes.MapPatch("/v1/cluster/members/{member}", ChangeAsync)
-            .Describe<UpdateMemberRequest, MemberChangeResponse>("Change a member's addresses", "force");
+            .Describe<UpdateMemberRequest, MemberChangeResponse>("Change a member's addresses", [Parameters.Force]);
         routes.MapDelete("/v1/cluster/members/{member}", ChangeAsync)
-            .Describe<MemberChangeResponse>("Remove a member", "force");
+            .Describe<MemberChangeResponse>("Remove a member", [Parameters.Force]);
         routes.MapPost("/v1/cluster/members/{member}/promote", PromoteAsync)
             .Describe<MemberChangeResponse>("Promote a learner to a voter");
         routes.MapPost("/v1/cluster/members/{member}/replace", ReplaceAsync)
-            .Describe<AddMemberRequest, MemberChangeResponse>("Replace a member in one joint change", "force");
+            .Describe<AddMemberRequest, MemberChangeResponse>("Replace a member in one joint change", [Parameters.Force]);
         routes.MapPost("/v1/cluster/members/{member}/repair", RepairAsync)
-            .Describe<Contracts.RepairProgress>("Repair a quarantined member", "trust");
+            .Describe<Contracts.RepairProgress>("Repair a quarantined member", [Parameters.Trust]);
         routes.MapPost("/v1/cluster/transfer", TransferAsync).WithMetricName("transfer")
             .Describe<TransferLeadershipRequest, TransferLeadershipResponse>("Transfer leadership");
     }
@@ -40,11 +40,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     /// <summary>Changes a member's addresses, or removes it.</summary>
     private async ValueTask<Problem?> ChangeAsync(HttpContext context, ApiRequest request)
     {
-        if (QueryReader.ParseFlag(request.Target, "force", out bool force) is { } malformed)
-        {
-            return malformed;
-        }
-
+        bool force = Parameters.Force.IsSet(request.Target);
         NodeId id = NodeId.None;
         if (HttpMethods.IsDelete(context.Request.Method))
         {
@@ -58,27 +54,18 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     }
 
     /// <summary>Promotes a learner to a voter.</summary>
-    private async ValueTask<Problem?> PromoteAsync(HttpContext context, ApiRequest request)
-    {
-        NodeId id = NodeId.None;
-        return QueryReader.ParseFlag(request.Target, known: null, out _) ?? members.Find(MemberIn(request.Target), out id)
-            ?? Respond(context, await members.PromoteAsync(request.Call, id));
-    }
+    private async ValueTask<Problem?> PromoteAsync(HttpContext context, ApiRequest request) =>
+        members.Find(MemberIn(request.Target), out NodeId id) ?? Respond(context, await members.PromoteAsync(request.Call, id));
 
     /// <summary>Repairs a member. Returns 200 once the member is serving again, or 202 with the progress if the repair is still running.</summary>
     private async ValueTask<Problem?> RepairAsync(HttpContext context, ApiRequest request)
     {
-        if (QueryReader.ParseFlag(request.Target, "trust", out bool trustsState) is { } malformed)
-        {
-            return malformed;
-        }
-
         if (members.Find(MemberIn(request.Target), out NodeId id) is { } unknown)
         {
             return unknown;
         }
 
-        MemberChangeOutcome outcome = await members.RepairAsync(request.Call, id, trustsState);
+        MemberChangeOutcome outcome = await members.RepairAsync(request.Call, id, Parameters.Trust.IsSet(request.Target));
         if (outcome.Problem is not null)
         {
             return outcome.Problem;
@@ -95,11 +82,6 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     /// <summary>Handles <c>POST /v1/cluster/transfer</c>.</summary>
     private async ValueTask<Problem?> TransferAsync(HttpContext context, ApiRequest request)
     {
-        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
-        {
-            return malformed;
-        }
-
         (TransferLeadershipRequest body, Problem? invalid) = await bodies.ReadJsonAsync<TransferLeadershipRequest>(context, request);
         NodeId to = NodeId.None;
         if ((invalid ?? (body.To is null ? null : members.Find(body.To, out to))) is { } refused)
@@ -126,11 +108,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
 
     private async ValueTask<Problem?> AddAsync(HttpContext context, ApiRequest request, NodeId replaces)
     {
-        if (QueryReader.ParseFlag(request.Target, "force", out bool force) is { } malformed)
-        {
-            return malformed;
-        }
-
+        bool force = Parameters.Force.IsSet(request.Target);
         (AddMemberRequest body, Problem? invalid) = await bodies.ReadJsonAsync<AddMemberRequest>(context, request);
         NewMember added = default!;
         return invalid ?? MembersJson.Validate(body, out added) ?? Respond(context, await (added.Instance != 0 && replaces.IsNone

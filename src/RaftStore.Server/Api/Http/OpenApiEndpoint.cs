@@ -1,4 +1,5 @@
 using System.Net.Mime;
+using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.Mvc.Abstractions;
 using Microsoft.AspNetCore.Mvc.ApiExplorer;
@@ -16,49 +17,6 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
 {
     private const string DocumentName = "v1";
     private const string Octets = MediaTypeNames.Application.Octet;
-
-    /// <summary>All query parameters and headers. Header names begin with a capital letter, and query parameter names do not.</summary>
-    private static readonly Dictionary<string, (JsonSchemaType Type, string Description)> Parameters = new(StringComparer.Ordinal)
-    {
-        ["key"] = (JsonSchemaType.String, "A key, percent-encoded."),
-        ["key64"] = (JsonSchemaType.String, "A key, in base64url."),
-        ["prefix"] = (JsonSchemaType.String, "Selects the keys with this prefix."),
-        ["prefix64"] = (JsonSchemaType.String, "The prefix, in base64url."),
-        ["start"] = (JsonSchemaType.String, "The first key of the range."),
-        ["start64"] = (JsonSchemaType.String, "The start, in base64url."),
-        ["end"] = (JsonSchemaType.String, "The key after the range."),
-        ["end64"] = (JsonSchemaType.String, "The end, in base64url."),
-        ["limit"] = (JsonSchemaType.Integer, "The maximum number of items in a page."),
-        ["cursor"] = (JsonSchemaType.String, "The cursor of the previous page."),
-        ["reverse"] = (JsonSchemaType.Boolean, "Lists in descending order."),
-        ["keys_only"] = (JsonSchemaType.Boolean, "Omits the values."),
-        ["count_only"] = (JsonSchemaType.Boolean, "Returns only the number of keys."),
-        ["encoding"] = (JsonSchemaType.String, "How keys and values are written in JSON: base64 (default) or utf8."),
-        ["revision"] = (JsonSchemaType.Integer, "Reads the store as it was at this revision."),
-        ["consistency"] = (JsonSchemaType.String, "linearizable (default) or stale."),
-        ["min_revision"] = (JsonSchemaType.Integer, "Waits until this node has applied this revision."),
-        ["max_staleness"] = (JsonSchemaType.String, "Fails a stale read that may be older than this, such as 2s."),
-        ["prev"] = (JsonSchemaType.Boolean, "Also returns the previous item."),
-        ["ttl"] = (JsonSchemaType.String, "Deletes the key after this time, such as 30s."),
-        ["lease"] = (JsonSchemaType.String, "The lease to attach the key to, or the lease of the lock claim to wait for."),
-        ["wait"] = (JsonSchemaType.String, "How long to wait for the claim's turn, such as 30s."),
-        ["from_revision"] = (JsonSchemaType.Integer, "The first revision to report."),
-        ["filter"] = (JsonSchemaType.String, "Reports only one kind of event: put or delete."),
-        ["progress"] = (JsonSchemaType.String, "The interval of progress events while idle, such as 1s."),
-        ["explain"] = (JsonSchemaType.Boolean, "Also reports which comparison failed."),
-        ["keys"] = (JsonSchemaType.Boolean, "Also returns the lease's keys."),
-        ["token"] = (JsonSchemaType.Integer, "The fencing token of the lock's holder."),
-        ["force"] = (JsonSchemaType.Boolean, "Makes the change even if it endangers the quorum."),
-        ["trust"] = (JsonSchemaType.Boolean, "Declares the member's own state correct, at once and without a leader."),
-        ["at"] = (JsonSchemaType.Integer, "The log index whose state hash to report."),
-        [LeaderRedirectMiddleware.Parameter] = (JsonSchemaType.Boolean, "Asks for a 307 to the leader if another node leads."),
-        ["If-Match"] = (JsonSchemaType.String, "A mod revision in quotes, or * to require that it exists."),
-        ["If-None-Match"] = (JsonSchemaType.String, "For a write, * requires that it does not exist. For a read, the ETag of a cached copy."),
-        ["Last-Event-ID"] = (JsonSchemaType.Integer, "Resumes after this revision."),
-        [WriteGuardMiddleware.KeyHeader] = (JsonSchemaType.String, "A retry with the same key is applied once. 1 to 64 visible ASCII characters."),
-        [WriteGuardMiddleware.AckHeader] = (JsonSchemaType.Integer, "Frees the session's results up to this sequence number."),
-        [WriteGuardMiddleware.FenceHeader] = (JsonSchemaType.String, "NAME=TOKEN: writes only while this token holds that lock."),
-    };
 
 #pragma warning disable VSTHRD011, VSTHRD003 // These rules prevent deadlocks on a main thread, and the server has none.
     private readonly Lazy<Task<byte[]>> _document = new(() => BuildAsync(services));
@@ -107,10 +65,9 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         IList<object> metadata = context.Description.ActionDescriptor.EndpointMetadata;
         (OperationDescription described, EndpointPolicy policy) = (metadata.OfType<OperationDescription>().Single(), metadata.OfType<EndpointPolicy>().Last());
         string method = context.Description.HttpMethod!;
-        List<string> names = [.. described.Parameters.Split(' ', StringSplitOptions.RemoveEmptyEntries)];
-        names.AddRange(policy.NodeState >= RequiredNodeState.Running ? [LeaderRedirectMiddleware.Parameter] : []);
-        names.AddRange(WriteGuardMiddleware.AppliesTo(method, policy.Permission!.Value)
-            ? [WriteGuardMiddleware.KeyHeader, WriteGuardMiddleware.AckHeader, WriteGuardMiddleware.FenceHeader] : []);
+        List<Parameter> rows = [.. policy.Parameters!];
+        rows.AddRange(policy.NodeState >= RequiredNodeState.Running ? [Parameters.Redirect] : []);
+        rows.AddRange(WriteGuardMiddleware.AppliesTo(method, policy.Permission!.Value) ? Parameters.WriteGuards : []);
 
         // Client generators name their methods after the id, such as getKvByKey.
         operation.OperationId = method.ToLowerInvariant() + string.Concat(context.Description.RelativePath!.Split('/').Skip(1)
@@ -123,13 +80,9 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
             {
                 Name = part.Name, In = ParameterLocation.Path, Required = true, Schema = new OpenApiSchema { Type = JsonSchemaType.String },
             }),
-            .. names.Select(name => new OpenApiParameter
-            {
-                Name = name,
-                In = char.IsUpper(name[0]) ? ParameterLocation.Header : ParameterLocation.Query,
-                Description = Parameters[name].Description,
-                Schema = new OpenApiSchema { Type = Parameters[name].Type },
-            }),
+            .. rows.SelectMany(row => row is BytesParameter bytes
+                ? [Describe(row, row.Name, row.Description), Describe(row, bytes.Base64Name, $"The {row.Name}, in base64url.")]
+                : new[] { Describe(row, row.Name, row.Description) }),
         ];
         OpenApiMediaType binary = new() { Schema = new OpenApiSchema { Type = JsonSchemaType.String, Format = "binary" } };
         if (described.Request == typeof(Stream))
@@ -144,6 +97,20 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
 
         return Task.CompletedTask;
     }
+
+    private static OpenApiParameter Describe(Parameter row, string name, string description) => new()
+    {
+        Name = name,
+        In = row is HeaderParameter ? ParameterLocation.Header : ParameterLocation.Query,
+        Description = description,
+        Schema = new OpenApiSchema
+        {
+            Type = row.Type,
+            Enum = row.Choices?.Select(choice => (JsonNode)choice).ToList(),
+            Minimum = row.Range?.Min.ToString(CultureInfo.InvariantCulture),
+            Maximum = row.Range is { Max: < long.MaxValue and long max } ? max.ToString(CultureInfo.InvariantCulture) : null,
+        },
+    };
 
     /// <summary>Describes the endpoints to the OpenAPI generator, which cannot infer body types because handlers read and write bodies directly.</summary>
     private sealed class OpenApiDescriptionProvider(EndpointDataSource endpoints) : IApiDescriptionProvider
@@ -200,24 +167,29 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
 }
 
 /// <summary>Endpoint metadata for the OpenAPI document.</summary>
-/// <param name="Parameters">The names of the endpoint's query parameters and headers, separated by spaces.</param>
 /// <param name="Request">The type of the request body: a type registered in <see cref="ApiJson"/>, <see cref="Stream"/> for raw bytes, or null for no
 /// body.</param>
 /// <param name="Response">The type of the response body: a type registered in <see cref="ApiJson"/>, or <see cref="Stream"/> for raw bytes.</param>
 /// <param name="HasRawResponse">True if the response is raw bytes, always or by default.</param>
-internal sealed record OperationDescription(string Summary, string Parameters, Type? Request, Type Response, string MediaType, bool HasRawResponse);
+internal sealed record OperationDescription(string Summary, Type? Request, Type Response, string MediaType, bool HasRawResponse);
 
-/// <summary>Adds an <see cref="OperationDescription"/> to an endpoint.</summary>
+/// <summary>Adds an <see cref="OperationDescription"/> to an endpoint, and sets its <see cref="EndpointPolicy.Parameters"/>.</summary>
 internal static class OperationDescriptionExtensions
 {
     /// <summary>Describes an operation without a request body.</summary>
     /// <param name="mediaType">The media type of the response body.</param>
     public static void Describe<TResponse>(
-        this IEndpointConventionBuilder endpoint, string summary, string parameters = "", string mediaType = MediaTypes.Json, bool isRawByDefault = false) =>
-        endpoint.WithMetadata(
-            new OperationDescription(summary, parameters, null, typeof(TResponse), mediaType, isRawByDefault || typeof(TResponse) == typeof(Stream)));
+        this IEndpointConventionBuilder endpoint,
+        string summary,
+        Parameter[]? parameters = null,
+        string mediaType = MediaTypes.Json,
+        bool isRawByDefault = false) =>
+        Add(endpoint, parameters, new OperationDescription(summary, null, typeof(TResponse), mediaType, isRawByDefault || typeof(TResponse) == typeof(Stream)));
 
     /// <summary>Describes an operation with a request body.</summary>
-    public static void Describe<TRequest, TResponse>(this IEndpointConventionBuilder endpoint, string summary, string parameters = "") =>
-        endpoint.WithMetadata(new OperationDescription(summary, parameters, typeof(TRequest), typeof(TResponse), MediaTypes.Json, HasRawResponse: false));
+    public static void Describe<TRequest, TResponse>(this IEndpointConventionBuilder endpoint, string summary, Parameter[]? parameters = null) =>
+        Add(endpoint, parameters, new OperationDescription(summary, typeof(TRequest), typeof(TResponse), MediaTypes.Json, HasRawResponse: false));
+
+    private static void Add(IEndpointConventionBuilder endpoint, Parameter[]? parameters, OperationDescription description) =>
+        endpoint.WithMetadata(description).WithPolicy(policy => policy with { Parameters = parameters ?? [] });
 }

@@ -13,26 +13,23 @@ internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonH
     /// exactly.</summary>
     private const long MaxLimit = 1L << 50;
 
+    private static readonly KeyQuery ForQuota = new("a quota", [Parameters.Prefix]);
+
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Quotas", "quotas", RequiredPermission.Settings);
         routes.MapGet("/v1/quotas", ListAsync).RequirePermission(RequiredPermission.Authenticated)
-            .Describe<PrefixQuotaList>("List the quotas of prefixes with their usage", "consistency");
-        routes.MapPut("/v1/quotas", SetAsync)
-            .Describe<SetQuotaRequest, PrefixQuotaInfo>("Set the quota of a prefix", "prefix prefix64");
-        routes.MapDelete("/v1/quotas", DeleteAsync)
-            .Describe<PrefixQuotaInfo>("Delete the quota of a prefix", "prefix prefix64");
+            .Describe<PrefixQuotaList>("List the quotas of prefixes with their usage", [Parameters.Consistency]);
+        routes.MapPut("/v1/quotas", SetAsync).WithOwnQueryCheck()
+            .Describe<SetQuotaRequest, PrefixQuotaInfo>("Set the quota of a prefix", ForQuota.Rows);
+        routes.MapDelete("/v1/quotas", DeleteAsync).WithOwnQueryCheck()
+            .Describe<PrefixQuotaInfo>("Delete the quota of a prefix", ForQuota.Rows);
     }
 
     /// <summary>Handles <c>GET</c>. An administrator sees every quota. A tenant sees a quota only if it may read or write the entire prefix.</summary>
     private async ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request)
     {
-        if (ReadQuery.Parse(request.Target, showsKeys: false, out ReadQuery query) is { } malformed)
-        {
-            return malformed;
-        }
-
-        ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(query.IsStale));
+        ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(Parameters.IsStale(request.Target)));
         if (read.Problem is not null)
         {
             return read.Problem;
@@ -76,12 +73,12 @@ internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonH
         static long? LimitOf(long limit) => limit == KvLimits.None ? null : limit;
     }
 
-    private Problem? ParsePrefix(ApiRequest request, out byte[] prefix)
+    private static Problem? ParsePrefix(ApiRequest request, out byte[] prefix)
     {
-        using KvRequest query = new(bodies.NewBuffer());
-        Problem? malformed = KvRequestParser.Parse(request.Target, query) ?? KvRequestParser.CheckAllowed(query, KvParameters.Prefix, "a quota");
-        prefix = query.Prefix ?? [];
-        return malformed ?? (query.Prefix is { Length: <= PrefixQuota.MaxPrefixBytes } ? null
+        Problem? malformed = ForQuota.Check(request.Target);
+        byte[]? given = Parameters.Prefix.Of(request.Target);
+        prefix = given ?? [];
+        return malformed ?? (given is { Length: <= PrefixQuota.MaxPrefixBytes } ? null
             : new Problem(ProblemType.InvalidParameter, $"Give 'prefix' or 'prefix64', with at most {PrefixQuota.MaxPrefixBytes} bytes."));
     }
 

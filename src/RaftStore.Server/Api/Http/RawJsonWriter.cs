@@ -35,19 +35,19 @@ internal static class RawJsonWriter
         writer.Advance(written);
     }
 
-    /// <summary>Writes a short byte sequence as a quoted base64 string.</summary>
-    public static void WriteBase64String(this IBufferWriter<byte> writer, ReadOnlySpan<byte> bytes)
+    /// <summary>Writes a short byte sequence as a quoted string, either in base64 or as UTF-8 text.</summary>
+    public static void WriteShortString(this IBufferWriter<byte> writer, ReadOnlySpan<byte> bytes, bool utf8)
     {
         writer.Write("\""u8);
-        WriteBase64(writer, bytes);
-        writer.Write("\""u8);
-    }
+        if (utf8)
+        {
+            WriteEscaped(writer, bytes);
+        }
+        else
+        {
+            WriteBase64(writer, bytes);
+        }
 
-    /// <summary>Writes a short UTF-8 text as a quoted string.</summary>
-    public static void WriteUtf8String(this IBufferWriter<byte> writer, ReadOnlySpan<byte> utf8)
-    {
-        writer.Write("\""u8);
-        WriteEscaped(writer, utf8);
         writer.Write("\""u8);
     }
 
@@ -77,6 +77,26 @@ internal static class RawJsonWriter
         }
 
         writer.Write("\""u8);
+        return true;
+    }
+
+    /// <summary>Streams a JSON array of any length. Whenever enough is written, it is sent and other requests get a turn.</summary>
+    /// <param name="writeItem">Writes one element, and returns false if the client has disconnected.</param>
+    /// <returns>False if the client has disconnected.</returns>
+    public static async ValueTask<bool> WriteListAsync<T>(this HttpResponse response, IEnumerable<T> items, Func<T, ValueTask<bool>> writeItem)
+    {
+        PipeWriter writer = response.BodyWriter;
+        writer.Write("["u8);
+        foreach ((int i, T item) in items.Index())
+        {
+            writer.Write(i == 0 ? ""u8 : ","u8);
+            if (!await writeItem(item) || !await response.SendAndYieldAsync())
+            {
+                return false;
+            }
+        }
+
+        writer.Write("]"u8);
         return true;
     }
 

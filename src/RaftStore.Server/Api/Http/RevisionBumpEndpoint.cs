@@ -15,11 +15,6 @@ internal sealed class RevisionBumpEndpoint(KvService store, BodyReader bodies, C
 
     private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
-        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
-        {
-            return malformed;
-        }
-
         (BumpRevisionRequest body, Problem? invalid) = await bodies.ReadJsonAsync<BumpRevisionRequest>(context, request);
         if (invalid is not null || body.Above < 0)
         {

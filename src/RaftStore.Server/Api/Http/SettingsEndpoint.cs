@@ -10,7 +10,7 @@ internal sealed class SettingsEndpoint(KvService store, BodyReader bodies, Commo
     {
         RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "settings", RequiredPermission.Settings);
         routes.MapGetAndHead("/v1/cluster/settings", HandleAsync)
-            .Describe<Dictionary<string, JsonElement>>("Read the replicated settings", "consistency");
+            .Describe<Dictionary<string, JsonElement>>("Read the replicated settings", [Parameters.Consistency]);
         routes.MapPatch("/v1/cluster/settings", HandleAsync)
             .Describe<Dictionary<string, JsonElement>, Dictionary<string, JsonElement>>("Change replicated settings atomically");
     }
@@ -19,13 +19,7 @@ internal sealed class SettingsEndpoint(KvService store, BodyReader bodies, Commo
     {
         if (!HttpMethods.IsPatch(context.Request.Method))
         {
-            return ReadQuery.Parse(request.Target, showsKeys: false, out ReadQuery query)
-                ?? Write(context, await store.ReadAsync(request.Call, new ReadConstraints(query.IsStale)));
-        }
-
-        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
-        {
-            return malformed;
+            return Write(context, await store.ReadAsync(request.Call, new ReadConstraints(Parameters.IsStale(request.Target))));
         }
 
         (Dictionary<string, JsonElement> body, Problem? invalid) =

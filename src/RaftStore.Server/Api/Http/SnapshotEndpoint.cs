@@ -20,36 +20,12 @@ internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, 
     {
         RouteGroupBuilder routes = app.MapApiGroup("Maintenance", "snapshot", RequiredPermission.Snapshot);
         routes.MapGetAndHead("/v1/snapshot", GetAsync)
-            .Describe<Stream>("Download a backup", "consistency");
+            .Describe<Stream>("Download a backup", [Parameters.SnapshotConsistency]);
     }
 
     /// <summary>Handles <c>GET</c> and <c>HEAD</c>.</summary>
     private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
-        => TryParse(request.Target, out bool isStale) ?? await backups.SendAsync(request.Call, isStale, captured => SendAsync(context, captured));
-
-    private static Problem? TryParse(RequestTarget target, out bool isStale)
-    {
-        isStale = false;
-        bool isGiven = false;
-        QueryReader query = new(target.Query);
-        while (query.Next())
-        {
-            if (query.Name is not "consistency")
-            {
-                return QueryReader.Unknown(query.Name);
-            }
-
-            isStale = query.Value is "stale";
-            if (isGiven || query.Value is not ("stale" or "linearizable"))
-            {
-                return new Problem(ProblemType.InvalidParameter, "'consistency' must be linearizable or stale, given once.");
-            }
-
-            isGiven = true;
-        }
-
-        return null;
-    }
+        => await backups.SendAsync(request.Call, Parameters.IsStale(request.Target), captured => SendAsync(context, captured));
 
     private async Task SendAsync(HttpContext context, CapturedState captured)
     {

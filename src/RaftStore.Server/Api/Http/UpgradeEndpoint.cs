@@ -16,11 +16,6 @@ internal sealed class UpgradeEndpoint(UpgradeService upgrades, BodyReader bodies
 
     private async ValueTask<Problem?> FinalizeAsync(HttpContext context, ApiRequest request)
     {
-        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
-        {
-            return malformed;
-        }
-
         if (await bodies.ReadJsonAsync<FinalizeUpgradeRequest>(context, request) is (_, { } invalid))
         {
             return invalid;

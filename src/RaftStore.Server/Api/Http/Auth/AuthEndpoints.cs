@@ -16,7 +16,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     {
         ReadOnlySpan<char> path = request.Target.Path;
         name = Uri.UnescapeDataString(path[(path.LastIndexOf('/') + 1)..]);
-        return QueryReader.ParseFlag(request.Target, known: null, out _) ?? (auth.Knows(name) ? null : AuthJson.CheckName(name));
+        return auth.Knows(name) ? null : AuthJson.CheckName(name);
     }
 
     public void Map(IEndpointRouteBuilder app)
@@ -37,7 +37,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
         user.MapGetAndHead("/v1/auth/users/{name}", HandleUserAsync)
             .Describe<UserInfo>("Read a user");
         user.MapPut("/v1/auth/users/{name}", HandleUserAsync)
-            .Describe<PutUserRequest, NameResponse>("Create or change a user", "If-Match If-None-Match");
+            .Describe<PutUserRequest, NameResponse>("Create or change a user", [Parameters.IfMatch, Parameters.IfNoneMatch]);
         user.MapDelete("/v1/auth/users/{name}", HandleUserAsync)
             .Describe<NameResponse>("Delete a user");
 
@@ -59,18 +59,16 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     }
 
     /// <summary>Handles <c>GET /v1/auth</c>.</summary>
-    private ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => ValueTask.FromResult(
-        QueryReader.ParseFlag(request.Target, known: null, out _) ?? Write(context, new AuthStatus(auth.IsEnabled)));
+    private ValueTask<Problem?> StatusAsync(HttpContext context, ApiRequest request) => new(Write(context, new AuthStatus(auth.IsEnabled)));
 
     /// <summary>Handles <c>POST /v1/auth/enable</c> and <c>/disable</c>.</summary>
     private async ValueTask<Problem?> SwitchAsync(HttpContext context, ApiRequest request, bool isOn) =>
-        QueryReader.ParseFlag(request.Target, known: null, out _) ?? await auth.SwitchAsync(request.Call, isOn)
-        ?? Write(context, new AuthStatus(isOn));
+        await auth.SwitchAsync(request.Call, isOn) ?? Write(context, new AuthStatus(isOn));
 
     /// <summary>Handles <c>POST /v1/auth/login</c>.</summary>
     private async ValueTask<Problem?> LogInAsync(HttpContext context, ApiRequest request)
     {
-        (LoginRequest body, Problem? malformed) = await ReadAsync<LoginRequest>(context, request);
+        (LoginRequest body, Problem? malformed) = await bodies.ReadJsonAsync<LoginRequest>(context, request);
         if (malformed is not null)
         {
             return malformed;
@@ -83,7 +81,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     /// <summary>Handles <c>GET /v1/auth/users</c>.</summary>
     private async ValueTask<Problem?> ListUsersAsync(HttpContext context, ApiRequest request)
     {
-        (AuthView? rules, Problem? refused) = await ReadAsync(request);
+        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
         return refused ?? Write(context, new UserList([.. rules!.Accounts.Where(account => !account.IsToken).Select(AuthJson.ToUserInfo)]));
     }
 
@@ -97,7 +95,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
 
         if (HttpMethods.IsPut(context.Request.Method))
         {
-            (PutUserRequest body, Problem? invalid) = await ReadAsync<PutUserRequest>(context, request);
+            (PutUserRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutUserRequest>(context, request);
             return EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition) ?? invalid
                 ?? await auth.PutUserAsync(request.Call, name, body.Password, body.Roles, condition.Kind)
                 ?? Write(context, new NameResponse(name));
@@ -109,14 +107,14 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
             return await RemoveAsync(context, request, rules => rules.FindUser(name), NoUser(name));
         }
 
-        (AuthView? rules, Problem? refused) = await ReadAsync(request);
+        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
         return refused ?? (rules!.FindUser(name) is { } user ? Write(context, AuthJson.ToUserInfo(user)) : NoUser(name));
     }
 
     /// <summary>Handles <c>GET /v1/auth/roles</c>.</summary>
     private async ValueTask<Problem?> ListRolesAsync(HttpContext context, ApiRequest request)
     {
-        (AuthView? rules, Problem? refused) = await ReadAsync(request);
+        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
         return refused ?? Write(context, new RoleList([.. rules!.Roles.Select(AuthJson.ToRoleInfo)]));
     }
 
@@ -136,7 +134,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
 
         if (isPut)
         {
-            (PutRoleRequest body, Problem? invalid) = await ReadAsync<PutRoleRequest>(context, request);
+            (PutRoleRequest body, Problem? invalid) = await bodies.ReadJsonAsync<PutRoleRequest>(context, request);
             AuthRole changed = null!;
             return invalid ?? AuthJson.Validate(body, name, out changed)
                 ?? await auth.ChangeAsync(
@@ -151,7 +149,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
                 ?? Write(context, new NameResponse(name));
         }
 
-        (AuthView? rules, Problem? refused) = await ReadAsync(request);
+        (AuthView? rules, Problem? refused) = await auth.ReadAsync(request.Call);
         return refused ?? (rules!.FindRole(name) is { } found ? Write(context, AuthJson.ToRoleInfo(found)) : NoRole(name));
     }
 
@@ -160,11 +158,11 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
     {
         if (!HttpMethods.IsPost(context.Request.Method))
         {
-            (AuthView? rules, Problem? unread) = await ReadAsync(request);
+            (AuthView? rules, Problem? unread) = await auth.ReadAsync(request.Call);
             return unread ?? Write(context, new TokenList([.. rules!.Accounts.Where(account => account.IsToken).Select(AuthJson.ToTokenInfo)]));
         }
 
-        (CreateTokenRequest body, Problem? invalid) = await ReadAsync<CreateTokenRequest>(context, request);
+        (CreateTokenRequest body, Problem? invalid) = await bodies.ReadJsonAsync<CreateTokenRequest>(context, request);
         long ttlMs = 0;
         if ((invalid ?? AuthJson.Validate(body, out ttlMs)) is { } malformed)
         {
@@ -193,12 +191,6 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
             return new AuthChangeResult(new AuthChange(rules.Revision, rules.IsEnabled) { Removals = [found] }, null);
         }) ?? Write(context, new NameResponse(name));
     }
-
-    private async ValueTask<(AuthView? Rules, Problem? Problem)> ReadAsync(ApiRequest request) =>
-        QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed ? (null, malformed) : await auth.ReadAsync(request.Call);
-
-    private async ValueTask<(T Body, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request) =>
-        QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed ? (default!, malformed) : await bodies.ReadJsonAsync<T>(context, request);
 
     private Problem? Write<T>(HttpContext context, T body)
     {

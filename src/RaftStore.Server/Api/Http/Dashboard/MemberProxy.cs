@@ -68,7 +68,7 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
         }
 
         using BodyBuffer body = bodies.NewBuffer();
-        if ((QueryReader.ParseFlag(request.Target, known: null, out _) ?? SlowClientLimiter.Check(context)
+        if ((Parameter.CheckQuery(request.Target, []) ?? SlowClientLimiter.Check(context)
             ?? (HttpMethods.IsPost(method) ? await bodies.ReadJsonAsync(context, request.Policy, body) : null)) is { } refused)
         {
             return refused;

@@ -16,11 +16,11 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
     {
         RouteGroupBuilder routes = app.MapApiGroup("Leases", "leases", RequiredPermission.Authenticated);
         routes.MapGet("/v1/leases", ListAsync)
-            .Describe<LeaseList>("List the leases", "limit consistency");
+            .Describe<LeaseList>("List the leases", [Parameters.LeaseLimit, Parameters.Consistency]);
         routes.MapPost("/v1/leases", GrantAsync)
             .Describe<GrantLeaseRequest, LeaseInfo>("Grant a lease");
         routes.MapGet("/v1/leases/{lease}", GetAsync)
-            .Describe<LeaseInfo>("Read a lease", "keys limit encoding consistency");
+            .Describe<LeaseInfo>("Read a lease", [Parameters.LeaseKeys, Parameters.LeaseLimit, Parameters.Encoding, Parameters.Consistency]);
         routes.MapDelete("/v1/leases/{lease}", RevokeAsync)
             .Describe<DeleteResponse>("Revoke a lease and delete its keys");
         routes.MapPost("/v1/leases/{lease}/keepalive", KeepAliveAsync).WithMetricName("keepalive")
@@ -32,7 +32,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
     /// <summary>Handles <c>POST /v1/leases/LEASE/keepalive</c>.</summary>
     private async ValueTask<Problem?> KeepAliveAsync(HttpContext context, ApiRequest request)
     {
-        if ((ParseId(request.Target, out long id) ?? QueryReader.ParseFlag(request.Target, known: null, out _)) is { } malformed)
+        if (ParseId(request.Target, out long id) is { } malformed)
         {
             return malformed;
         }
@@ -44,11 +44,6 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
     /// <summary>Handles <c>POST /v1/sessions</c>. A session is a lease whose TTL equals the retention time for the results of idempotent writes.</summary>
     private async ValueTask<Problem?> OpenSessionAsync(HttpContext context, ApiRequest request)
     {
-        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
-        {
-            return malformed;
-        }
-
         ChangeOutcome outcome = await store.WriteAsync(request.Call, new GrantLeaseCommand(0, IdempotentCommand.RememberedMs, IsSession: true));
         return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
@@ -74,43 +69,34 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
     }
 
     /// <summary>Writes the lease's keys. Plain strings are used only if every key is valid UTF-8.</summary>
-    private static async ValueTask WriteKeysAsync(PipeWriter writer, KvLease lease, bool utf8, int limit)
+    private static async ValueTask WriteKeysAsync(HttpResponse response, KvLease lease, bool utf8, int limit)
     {
+        PipeWriter writer = response.BodyWriter;
         bool plain = utf8 && lease.Keys.Take(limit).All(key => Utf8.IsValid(key));
-        writer.Write(!utf8 ? ",\"keys\":["u8 : plain ? ",\"encoding\":\"utf8\",\"keys\":["u8 : ",\"encoding\":\"base64\",\"keys\":["u8);
-        bool isFirst = true;
-        foreach (byte[] key in lease.Keys.Take(limit))
-        {
-            writer.Write(isFirst ? ""u8 : ","u8);
-            isFirst = false;
-            if (plain)
-            {
-                writer.WriteUtf8String(key);
-            }
-            else
-            {
-                writer.WriteBase64String(key);
-            }
-
-            if (!await writer.SendAsync())
-            {
-                return;
-            }
-        }
-
-        writer.Write(lease.Keys.Count > limit ? "],\"more\":true"u8 : "]"u8);
+        writer.Write(!utf8 ? ",\"keys\":"u8 : plain ? ",\"encoding\":\"utf8\",\"keys\":"u8 : ",\"encoding\":\"base64\",\"keys\":"u8);
+        await WriteLimitedAsync(response, lease.Keys, limit, key => writer.WriteShortString(key, plain));
     }
+
+    /// <summary>Writes the first items as a list, and then whether there are more.</summary>
+    private static async ValueTask WriteLimitedAsync<T>(HttpResponse response, IEnumerable<T> items, int limit, Action<T> writeItem)
+    {
+        int written = 0;
+        bool isOpen = await response.WriteListAsync(items.Take(limit), item =>
+        {
+            writeItem(item);
+            written++;
+            return ValueTask.FromResult(true);
+        });
+        response.BodyWriter.Write(isOpen && written == limit && items.Skip(limit).Any() ? ",\"more\":true"u8 : ""u8);
+    }
+
+    private static int LimitOf(ApiRequest request) => (int?)Parameters.LeaseLimit.Of(request.Target) ?? int.MaxValue;
 
     private async ValueTask<Problem?> GrantAsync(HttpContext context, ApiRequest request)
     {
-        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
-        {
-            return malformed;
-        }
-
         (GrantLeaseRequest body, Problem? refused) = await bodies.ReadJsonAsync<GrantLeaseRequest>(context, request);
         (long ttlMs, long id) = (0, 0);
-        refused ??= TimeToLive.Parse(body.Ttl, ProblemType.InvalidRequest, out ttlMs)
+        refused ??= TimeToLive.Parse(body.Ttl, out ttlMs)
             ?? (body.Id is null || TryParseId(body.Id, out id)
                 ? null : JsonBody.Invalid("'id' must be a whole number other than 0. Leave it out to get a free one."));
         if (refused is not null)
@@ -124,7 +110,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
 
     private async ValueTask<Problem?> RevokeAsync(HttpContext context, ApiRequest request)
     {
-        if ((ParseId(request.Target, out long id) ?? QueryReader.ParseFlag(request.Target, known: null, out _)) is { } malformed)
+        if (ParseId(request.Target, out long id) is { } malformed)
         {
             return malformed;
         }
@@ -136,13 +122,12 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
 
     private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
-        ReadQuery query = default;
-        if ((ParseId(request.Target, out long id) ?? ReadQuery.Parse(request.Target, showsKeys: true, out query, hasList: true)) is { } malformed)
+        if (ParseId(request.Target, out long id) is { } malformed)
         {
             return malformed;
         }
 
-        ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(query.IsStale));
+        ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(Parameters.IsStale(request.Target)));
         if (KvReadHandler.SetStaleness(context.Response, read) is { } refused)
         {
             return refused;
@@ -154,16 +139,17 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
             return NotFound(id.ToString(CultureInfo.InvariantCulture));
         }
 
-        if (query.WantsKeys)
+        bool wantsKeys = Parameters.LeaseKeys.IsSet(request.Target);
+        if (wantsKeys)
         {
             view.Demand(lease);
         }
 
         PipeWriter writer = Begin(context.Response, view);
         WriteLease(writer, view, lease);
-        if (query.WantsKeys)
+        if (wantsKeys)
         {
-            await WriteKeysAsync(writer, lease, query.Utf8, query.Limit ?? int.MaxValue);
+            await WriteKeysAsync(context.Response, lease, Parameters.IsUtf8(request.Target), LimitOf(request));
         }
 
         writer.Write("}"u8);
@@ -172,12 +158,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
 
     private async ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request)
     {
-        if (ReadQuery.Parse(request.Target, showsKeys: false, out ReadQuery query, hasList: true) is { } malformed)
-        {
-            return malformed;
-        }
-
-        ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(query.IsStale));
+        ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(Parameters.IsStale(request.Target)));
         if (KvReadHandler.SetStaleness(context.Response, read) is { } refused)
         {
             return refused;
@@ -190,26 +171,13 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
 
         KvView view = read.View!;
         PipeWriter writer = Begin(context.Response, view);
-        writer.Write("{\"leases\":["u8);
-        int written = 0;
-        foreach (KvLease lease in view.Table<LeasesView>().All)
+        writer.Write("{\"leases\":"u8);
+        await WriteLimitedAsync(context.Response, view.Table<LeasesView>().All, LimitOf(request), lease =>
         {
-            if (written == query.Limit)
-            {
-                writer.Write("],\"more\":true}"u8);
-                return null;
-            }
-
-            writer.Write(written++ == 0 ? ""u8 : ","u8);
             WriteLease(writer, view, lease);
             writer.Write("}"u8);
-            if (!await writer.SendAsync())
-            {
-                return null;
-            }
-        }
-
-        writer.Write("]}"u8);
+        });
+        writer.Write("}"u8);
         return null;
     }
 

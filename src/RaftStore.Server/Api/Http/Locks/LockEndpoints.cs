@@ -8,19 +8,18 @@ namespace RaftStore.Server.Api.Http.Locks;
 internal sealed class LockEndpoints(LockService locks, BodyReader bodies, CommonHeaders common)
 {
     private const string Prefix = "/v1/locks/";
-
-    /// <summary>The longest that one request may long-poll for a lock, in milliseconds. To wait longer, the client polls again.</summary>
-    private const long MaxPollMs = 600_000;
+    private const long DefaultPollMs = 30_000;
 
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Locks", "locks", RequiredPermission.Keys);
         routes.MapGet("/v1/locks/{**name}", HandleAsync).AsLongRunning()
-            .Describe<LockInfo>("Show who holds a lock, or wait until a detached claim holds it", "consistency lease wait");
+            .Describe<LockInfo>("Show who holds a lock, or wait until a detached claim holds it",
+                [Parameters.Consistency, Parameters.ClaimLease, Parameters.Wait]);
         routes.MapPost("/v1/locks/{**name}", HandleAsync).AsLongRunning()
             .Describe<AcquireLockRequest, LockInfo>("Acquire a lock");
         routes.MapDelete("/v1/locks/{**name}", HandleAsync)
-            .Describe<NameResponse>("Release a lock", "token");
+            .Describe<NameResponse>("Release a lock", [Parameters.Token]);
     }
 
     private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
@@ -33,7 +32,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
 
         return HttpMethods.IsPost(context.Request.Method) ? AcquireAsync(context, request, name)
             : HttpMethods.IsDelete(context.Request.Method) ? ReleaseAsync(context, request, name)
-            : new QueryReader(request.Target.Query).Seek("lease") || new QueryReader(request.Target.Query).Seek("wait") ? WaitAsync(context, request, name)
+            : Parameters.ClaimLease.IsIn(request.Target) || Parameters.Wait.IsIn(request.Target) ? WaitAsync(context, request, name)
             : GetAsync(context, request, name);
     }
 
@@ -48,14 +47,9 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
 
     private async ValueTask<Problem?> AcquireAsync(HttpContext context, ApiRequest request, string name)
     {
-        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
-        {
-            return malformed;
-        }
-
         (AcquireLockRequest body, Problem? refused) = await bodies.ReadJsonAsync<AcquireLockRequest>(context, request);
         (long ttlMs, long waitMs) = (0, 0);
-        refused ??= TimeToLive.Parse(body.Ttl, ProblemType.InvalidRequest, out ttlMs)
+        refused ??= TimeToLive.Parse(body.Ttl, out ttlMs)
             ?? (ApiDuration.TryParse(body.Wait, out waitMs) ? null : JsonBody.Invalid("'wait' must be a whole number with ms, s, m or h; 0s does not wait."))
             ?? (LockClaim.IsOwner(body.Owner ?? "") ? null : JsonBody.Invalid($"'owner' may have {LockClaim.MaxTextBytes} bytes of UTF-8."));
         if (refused is not null)
@@ -70,36 +64,19 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
         return claim is null ? held : WriteClaim(context.Response, new LockInfo(claim.Name, claim.Token, claim.Lease));
     }
 
-    private static Problem? ParseWait(RequestTarget target, out long lease, out long waitMs)
-    {
-        (lease, waitMs) = (0, 30_000);
-        QueryReader query = new(target.Query);
-        while (query.Next())
-        {
-            switch (query.Name)
-            {
-                case "lease" when long.TryParse(query.Value, NumberStyles.None, CultureInfo.InvariantCulture, out lease) && lease > 0:
-                case "wait" when ApiDuration.TryParse(query.Value, out waitMs) && waitMs <= MaxPollMs:
-                    break;
-                case "lease":
-                    return new Problem(ProblemType.InvalidParameter, "'lease' must be the id of your claim's lease.");
-                case "wait":
-                    return new Problem(ProblemType.InvalidParameter, "'wait' must be from 0s to 10m.");
-                default:
-                    return QueryReader.Unknown(query.Name);
-            }
-        }
-
-        return lease > 0 ? null : new Problem(ProblemType.InvalidParameter, "'wait' needs 'lease', the id of your claim's lease.");
-    }
-
     private async ValueTask<Problem?> WaitAsync(HttpContext context, ApiRequest request, string name)
     {
-        if (ParseWait(request.Target, out long lease, out long waitMs) is { } malformed)
+        if (Parameters.Consistency.IsIn(request.Target))
         {
-            return malformed;
+            return Parameter.Unknown(Parameters.Consistency.Name);
         }
 
+        if (Parameters.ClaimLease.Of(request.Target) is not { } lease)
+        {
+            return Parameter.Invalid("'wait' needs 'lease', the id of your claim's lease.");
+        }
+
+        long waitMs = Parameters.Wait.Of(request.Target) ?? DefaultPollMs;
         (long token, Problem? refused) = await locks.WaitForTurnAsync(request.Call, name, lease, TimeSpan.FromMilliseconds(waitMs), context.RequestAborted);
         return refused ?? WriteClaim(context.Response, new LockInfo(name, token, lease));
     }
@@ -112,21 +89,9 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
 
     private async ValueTask<Problem?> ReleaseAsync(HttpContext context, ApiRequest request, string name)
     {
-        QueryReader query = new(request.Target.Query);
-        long token = 0;
-        while (query.Next())
+        if (Parameters.Token.Of(request.Target) is not { } token)
         {
-            if (query.Name is not "token")
-            {
-                return QueryReader.Unknown(query.Name);
-            }
-
-            token = long.TryParse(query.Value, NumberStyles.None, CultureInfo.InvariantCulture, out long number) ? number : 0;
-        }
-
-        if (token <= 0)
-        {
-            return new Problem(ProblemType.InvalidParameter, "'token' is missing: give the one that you got with the lock.");
+            return Parameters.Token.Malformed;
         }
 
         return await locks.ReleaseAsync(request.Call, name, token) ?? common.WriteJson(context.Response, new NameResponse(name));
@@ -134,12 +99,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
 
     private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request, string name)
     {
-        if (ReadQuery.Parse(request.Target, showsKeys: false, out ReadQuery query) is { } malformed)
-        {
-            return malformed;
-        }
-
-        ReadOutcome read = await locks.ReadAsync(request.Call, query.IsStale);
+        ReadOutcome read = await locks.ReadAsync(request.Call, Parameters.IsStale(request.Target));
         if (KvReadHandler.SetStaleness(context.Response, read) is { } unread)
         {
             return unread;

@@ -14,16 +14,11 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
 
         // In base64, a body is a third longer than its content.
         routes.MapPost("/v1/txn", HandleAsync).WithBodyLimit(bytes => store.CheckTransactionAsync(bytes / 4 * 3))
-            .Describe<Contracts.TransactionRequest, TransactionResponse>("Compare, then apply one of two lists of operations atomically", "explain");
+            .Describe<Contracts.TransactionRequest, TransactionResponse>("Compare, then apply one of two lists of operations atomically", [Parameters.Explain]);
     }
 
     private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
-        if (QueryReader.ParseFlag(request.Target, "explain", out bool explains) is { } malformed)
-        {
-            return malformed;
-        }
-
         (TransactionRequest body, Problem? invalid) = await bodies.ReadJsonAsync<TransactionRequest>(context, request, TransactionParser.Limits);
         KvTransaction transaction = null!;
 
@@ -43,7 +38,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         common.Apply(context.Response, outcome.Result.Revision);
         context.Response.ContentType = MediaTypes.Json;
         TransactionWriter writer = new(context.Response, isUtf8: body.Encoding is not null, outcome.Reader);
-        await writer.WriteAsync(body, outcome.Result, explains);
+        await writer.WriteAsync(body, outcome.Result, Parameters.Explain.IsSet(request.Target));
         return null;
     }
 

@@ -1,5 +1,6 @@
 using RaftStore.Contracts;
 using RaftStore.Kv;
+using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 
@@ -52,7 +53,7 @@ internal sealed class TransactionParser(bool isUtf8)
     private static LeaseBinding LeaseOf(PutOperation put) => put switch
     {
         { Ttl: not null, Lease: not null } => throw Invalid("A put has either 'ttl' or 'lease', not both."),
-        { Ttl: { } ttl } => TimeToLive.Parse(ttl, ProblemType.InvalidRequest, out long ttlMs) is { } problem
+        { Ttl: { } ttl } => TimeToLive.Parse(ttl, out long ttlMs) is { } problem
             ? throw new InvalidTransactionException(problem) : LeaseBinding.WithTtl(ttlMs),
         { Lease: { } lease } => ParseLease(lease) is not 0 and var id
             ? LeaseBinding.Of(id) : throw Invalid("A lease has an id other than 0. Leave out 'lease' for none."),

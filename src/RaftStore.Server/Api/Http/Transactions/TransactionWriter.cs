@@ -35,20 +35,19 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
             _writer.Write("}"u8);
         }
 
-        _writer.Write(",\"responses\":["u8);
+        _writer.Write(",\"responses\":"u8);
         IReadOnlyList<TransactionOperation> operations = (succeeded ? request.Success : request.Failure) ?? [];
-        for (int i = 0; i < operations.Count; i++)
+        return await response.WriteListAsync(operations.Index(), async one =>
         {
-            _writer.Write(i == 0 ? "{"u8 : ",{"u8);
-            if (!await WriteOperationAsync(operations[i], result.Parts[i], explains))
-            {
-                return false;
-            }
+            _writer.Write("{"u8);
+            return await WriteOperationAsync(one.Item, result.Parts[one.Index], explains) && EndObject();
+        }) && EndObject();
+    }
 
-            _writer.Write("}"u8);
-        }
-
-        _writer.Write("]}"u8);
+    /// <returns>True, so that it can end a chain of writes.</returns>
+    private bool EndObject()
+    {
+        _writer.Write("}"u8);
         return true;
     }
 
@@ -69,8 +68,7 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
                     }
                 }
 
-                _writer.Write("}"u8);
-                return true;
+                return EndObject();
             case { Delete: { } delete }:
                 _writer.Write("\"delete\":{\"deleted\":"u8);
                 _writer.WriteNumber(result.Deleted);
@@ -84,8 +82,7 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
                     }
                 }
 
-                _writer.Write("}"u8);
-                return true;
+                return EndObject();
             case { Get: not null }:
                 _writer.Write("\"get\":{\"items\":"u8);
                 if (!await WriteItemsAsync(cursor?.Items() ?? ItemsOf(result)))
@@ -105,21 +102,8 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
     /// holds the items of a range delete.</summary>
     private static IEnumerable<KvItem> ItemsOf(KvResult result) => result.Previous is { } one ? [one] : result.Parts.Select(part => part.Previous!.Value);
 
-    private async ValueTask<bool> WriteItemsAsync(IEnumerable<KvItem> items)
-    {
-        _writer.Write("["u8);
-        foreach ((int i, KvItem item) in items.Index())
-        {
-            _writer.Write(i == 0 ? ""u8 : ","u8);
-            if (!await WriteItemOrNullAsync(item))
-            {
-                return false;
-            }
-        }
-
-        _writer.Write("]"u8);
-        return true;
-    }
+    private ValueTask<bool> WriteItemsAsync(IEnumerable<KvItem> items) =>
+        response.WriteListAsync(items, item => _writer.WriteItemAsync(item, keysOnly: false, isUtf8));
 
     private async ValueTask<bool> WriteItemOrNullAsync(KvItem? item)
     {

@@ -8,7 +8,7 @@ using RaftStore.Services.Watches;
 namespace RaftStore.Server.Api.Http.Watches;
 
 /// <summary><c>GET /v1/watch</c>: reports changes as server-sent events until the client disconnects.</summary>
-internal sealed class WatchEndpoint(NodeService host, WatchService watches, BodyReader bodies, CommonHeaders common)
+internal sealed class WatchEndpoint(NodeService host, WatchService watches, CommonHeaders common)
 {
     /// <summary>The default interval of progress events, in milliseconds.</summary>
     private const int ProgressMs = 10_000;
@@ -20,13 +20,12 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Keys", "watch", RequiredPermission.Keys);
-        routes.MapGet("/v1/watch", HandleAsync).AsLongRunning()
-            .Describe<Contracts.WatchMessage>("Watch for changes. The schema is that of an event's data",
-                "key key64 prefix prefix64 start start64 end end64 from_revision prev keys_only filter encoding progress Last-Event-ID", "text/event-stream");
+        routes.MapGet("/v1/watch", HandleAsync).AsLongRunning().WithOwnQueryCheck()
+            .Describe<Contracts.WatchMessage>("Watch for changes. The schema is that of an event's data", KeyQuery.Watch.Rows, "text/event-stream");
     }
 
     private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request) =>
-        (Parse(context.Request.Headers, request, out WatchQuery? query, out long? after, out TimeSpan progress)
+        (Parse(context.Request.Headers, request.Target, out WatchQuery? query, out long? after, out TimeSpan progress)
             ?? SlowClientLimiter.Check(context)) is { } refused
             ? new(refused) : SendAsync(context, watches.WatchAsync(request.Call, query!, after), progress);
 
@@ -77,33 +76,31 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
         return null;
     }
 
-    private Problem? Parse(IHeaderDictionary headers, ApiRequest received, out WatchQuery? query, out long? after, out TimeSpan progress)
+    private static Problem? Parse(IHeaderDictionary headers, RequestTarget target, out WatchQuery? query, out long? after, out TimeSpan progress)
     {
-        using KvRequest request = new(bodies.NewBuffer());
         query = null;
         after = null;
         progress = default;
-        Problem? malformed = KvRequestParser.Parse(received.Target, request)
-            ?? KvRequestParser.CheckAllowed(request, KvParameterNames.ForWatch, "a watch");
-        if (malformed is not null)
+        if (KeyQuery.Watch.Check(target) is { } malformed)
         {
             return malformed;
         }
 
-        if (request.End is { } end && (request.Start ?? []).AsSpan().SequenceCompareTo(end) >= 0)
+        (byte[]? start, byte[]? end) = (Parameters.Start.Of(target), Parameters.End.Of(target));
+        if (end is not null && (start ?? []).AsSpan().SequenceCompareTo(end) >= 0)
         {
             return new Problem(ProblemType.InvalidParameter, "'start' must come before 'end': no key is in that range.");
         }
 
-        progress = TimeSpan.FromMilliseconds(request.ProgressMs ?? ProgressMs);
+        progress = TimeSpan.FromMilliseconds(Parameters.Progress.Of(target) ?? ProgressMs);
         if (progress.TotalMilliseconds is < MinProgressMs or > MaxProgressMs)
         {
             return new Problem(ProblemType.InvalidParameter, "'progress' must be from 100ms to 10m.");
         }
 
         // A watch that resumes after revision R starts at revision R + 1.
-        after = request.FromRevision - 1;
-        if (headers.TryGetValue("Last-Event-ID", out StringValues last) && last.ToString() is { Length: > 0 } id)
+        after = Parameters.FromRevision.Of(target) - 1;
+        if (headers.TryGetValue(Parameters.LastEventId.Name, out StringValues last) && last.ToString() is { Length: > 0 } id)
         {
             if (!long.TryParse(id, NumberStyles.None, CultureInfo.InvariantCulture, out long seen))
             {
@@ -113,15 +110,15 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
             after = seen;
         }
 
-        KeyRange keys = request.HasKey ? KeyRange.Only(request.Key.ToArray())
-            : request.Start is null && request.End is null ? KeyRange.Prefix(request.Prefix ?? []) : request.Range;
+        KeyRange keys = Parameters.Key.Of(target) is { } key ? KeyRange.Only(key)
+            : start is null && end is null ? KeyRange.Prefix(Parameters.Prefix.Of(target) ?? []) : KeyQuery.RangeOf(target);
         query = new WatchQuery(keys)
         {
-            HasPuts = request.Filter is not "delete",
-            HasDeletes = request.Filter is not "put",
-            WantsPrevious = request.WantsPrevious,
-            KeysOnly = request.KeysOnly,
-            Utf8 = request.Utf8,
+            HasPuts = Parameters.Filter.Of(target) is not "delete",
+            HasDeletes = Parameters.Filter.Of(target) is not "put",
+            WantsPrevious = Parameters.Previous.IsSet(target),
+            KeysOnly = Parameters.KeysOnly.IsSet(target),
+            Utf8 = Parameters.IsUtf8(target),
         };
         return null;
     }

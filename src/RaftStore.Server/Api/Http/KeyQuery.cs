@@ -1,0 +1,66 @@
+using RaftStore.Kv;
+using RaftStore.Server.Middleware;
+using static RaftStore.Server.Middleware.Parameters;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>A kind of request about keys, with the parameters that apply to it. All kinds know each other's parameters, so that an error can say what is
+/// misplaced or contradictory.</summary>
+/// <param name="Purpose">The kind of request, for errors.</param>
+internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
+{
+    public static readonly KeyQuery Get = new("a read of one key", [Key, Parameters.Encoding, Revision, Consistency, MinRevision, MaxStaleness, IfNoneMatch]);
+    public static readonly KeyQuery Delete = new("the deletion of one key", [Key, Parameters.Encoding, Previous, IfMatch, IfNoneMatch]);
+    public static readonly KeyQuery Put = new("a write of one key", [.. Delete.Rows, Ttl, Lease]);
+    public static readonly KeyQuery DeleteRange = new("the deletion of a range", [Prefix, Start, End]);
+    public static readonly KeyQuery List = new(
+        "a list", [Prefix, Start, End, Limit, Cursor, Reverse, KeysOnly, CountOnly, Parameters.Encoding, Revision, Consistency, MinRevision, MaxStaleness]);
+
+    public static readonly KeyQuery Watch = new(
+        "a watch", [Key, Prefix, Start, End, FromRevision, Previous, KeysOnly, Filter, Parameters.Encoding, Progress, LastEventId]);
+
+    private static readonly Parameter[] Known = [.. Put.Rows.Union(List.Rows).Union(Watch.Rows)];
+
+    /// <summary>The range in a checked query without a key.</summary>
+    public static KeyRange RangeOf(RequestTarget target) => Prefix.Of(target) is { Length: > 0 } prefix
+        ? KeyRange.Prefix(prefix) : new KeyRange(Start.Of(target) ?? [], End.Of(target) is { } end ? (ReadOnlyMemory<byte>?)end : null);
+
+    /// <summary>The freshness and the revision that a checked query asks for.</summary>
+    public static ReadConstraints ConstraintsOf(RequestTarget target) =>
+        new(IsStale(target), MinRevision.Of(target) ?? 0, MaxStaleness.Of(target), Revision.Of(target));
+
+    /// <summary>Checks what is wrong in every kind of request: unknown, repeated, malformed and contradicting parameters.</summary>
+    /// <returns>The error, or null.</returns>
+    public static Problem? CheckValues(RequestTarget target) => target.Query.IsEmpty ? null
+        : Parameter.CheckQuery(target, Known, refusesRepeats: true) ?? (Contradiction(target) is { } detail ? Parameter.Invalid(detail) : null);
+
+    /// <summary>Refuses parameters that do not apply to this kind of request.</summary>
+    /// <returns>The error, or null.</returns>
+    public Problem? CheckApplies(RequestTarget target)
+    {
+        for (QueryReader given = new(target.Query); given.Next();)
+        {
+            if (Parameter.IndexOf(Rows, given.Name) < 0 && Parameter.IndexOf(Known, given.Name) is >= 0 and int index)
+            {
+                return Parameter.Invalid($"'{Known[index].Name}' does not apply to {Purpose}.");
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Checks a query for this kind of request.</summary>
+    /// <returns>The error, or null.</returns>
+    public Problem? Check(RequestTarget target) => CheckValues(target) ?? CheckApplies(target);
+
+    private static string? Contradiction(RequestTarget target)
+    {
+        (bool hasPrefix, bool hasBound) = (Prefix.IsIn(target), Start.IsIn(target) || End.IsIn(target));
+        return (hasPrefix || hasBound) && (target.HasKey || Key.IsIn(target)) ? "Give either a key or a range ('prefix', or 'start' and 'end'), not both."
+            : hasPrefix && hasBound ? "Give either 'prefix', or 'start' and 'end', not both."
+            : Ttl.IsIn(target) && Lease.IsIn(target) ? "Give either 'ttl' or 'lease', not both: a lease has its own time to live."
+            : CountOnly.IsSet(target) && Cursor.IsIn(target) ? "'count_only' counts the whole range, so it cannot be combined with 'cursor'."
+            : MaxStaleness.IsIn(target) && !IsStale(target) ? "'max_staleness' needs consistency=stale, because a linearizable read is never stale."
+            : null;
+    }
+}
