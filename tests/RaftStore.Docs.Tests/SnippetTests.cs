@@ -14,7 +14,7 @@ public sealed class SnippetTests
     [MemberData(nameof(Documents))]
     public void Document_Snippets_Compile(string path) => AssertNone(Snippets.Check(path, Repository.Read(path)));
 
-    /// <summary>The sample is not in the solution, so no build compiles it.</summary>
+    /// <summary>The AppHost is not in the solution, and the build allows warnings in the web application.</summary>
     [Theory]
     [InlineData("samples/Sample.AppHost/")]
     [InlineData("samples/Sample.Web/")]

@@ -22,7 +22,7 @@ public sealed class ProjectReferenceTests
         Assert.Equal(actual.Order(StringComparer.Ordinal), drawn.Order(StringComparer.Ordinal));
     }
 
-    /// <summary>The sample stays out, because an AppHost downloads 300 MB of Aspire's programs.</summary>
+    /// <summary>The sample need not be, because its AppHost downloads 300 MB of Aspire's programs.</summary>
     [Fact]
     public void Solution_EveryProject_IsIncluded()
     {
