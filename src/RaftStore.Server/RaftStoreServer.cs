@@ -28,13 +28,14 @@ public sealed class RaftStoreServer : IAsyncDisposable
     private readonly Action<Exception>? _onFatal;
     private volatile Exception? _failure;
 
-    private RaftStoreServer(ServerSettings settings, ILoggerFactory loggers, IFileSystem files, IProcessTuning? tuning, Action<Exception>? onFatal)
+    private RaftStoreServer(
+        ServerSettings settings, ILoggerFactory loggers, IFileSystem files, IProcessTuning? tuning, Action<Exception>? onFatal, Action<IWebHostBuilder>? web)
     {
         (_settings, _onFatal, _log) = (settings, onFatal, loggers.CreateLogger("RaftStore.Host"));
         _host = new NodeHost(settings, loggers, OnFatal) { Files = files, Tuning = tuning };
         try
         {
-            _app = ServerApp.Build(settings, _host, loggers);
+            _app = ServerApp.Build(settings, _host, loggers, web);
         }
         catch
         {
@@ -82,7 +83,9 @@ public sealed class RaftStoreServer : IAsyncDisposable
 
         // Start on the thread pool, so that the server's background work does not capture the caller's synchronization context.
         return Task.Run(
-            () => StartAsync(options.ToSettings(), options.LoggerFactory, options.FileSystem ?? FileSystems.Default, null, null, cancellationToken),
+            () => StartAsync(
+                options.ToSettings(), options.LoggerFactory, options.FileSystem ?? FileSystems.Default, null, null, cancellationToken,
+                options.ConfigureWebHost),
             cancellationToken);
     }
 
@@ -131,9 +134,10 @@ public sealed class RaftStoreServer : IAsyncDisposable
     /// <summary>Starts a standalone server, which does not share its process with a host application.</summary>
     /// <param name="onFatal">Called on the failing thread before anything is cleaned up, so the callback also works when memory has run out.</param>
     internal static async Task<RaftStoreServer> StartAsync(
-        ServerSettings settings, ILoggerFactory loggers, IFileSystem files, IProcessTuning? tuning, Action<Exception>? onFatal, CancellationToken cancellation)
+        ServerSettings settings, ILoggerFactory loggers, IFileSystem files, IProcessTuning? tuning, Action<Exception>? onFatal, CancellationToken cancellation,
+        Action<IWebHostBuilder>? web = null)
     {
-        RaftStoreServer server = new(settings, loggers, files, tuning, onFatal);
+        RaftStoreServer server = new(settings, loggers, files, tuning, onFatal, web);
         try
         {
             using CancellationTokenRegistration abandon = cancellation.Register(server._host.BeginShutdown);

@@ -54,6 +54,9 @@ public sealed class RaftStoreServerOptions
     /// server does not dispose of the factory.</summary>
     public ILoggerFactory LoggerFactory { get; init; } = NullLoggerFactory.Instance;
 
+    /// <summary>Changes the web host after the server has set it up, as <c>WebApplicationFactory</c> does in tests.</summary>
+    internal Action<IWebHostBuilder>? ConfigureWebHost { get; init; }
+
     /// <summary>Validates the options.</summary>
     /// <exception cref="SettingsException">An option is invalid, or contradicts another.</exception>
     internal ServerSettings ToSettings()

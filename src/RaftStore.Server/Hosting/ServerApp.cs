@@ -45,7 +45,7 @@ internal static class ServerApp
     private static readonly Encoding Authority = new AuthorityHeaderEncoding();
 
     /// <summary>Builds the app without starting it or writing to disk.</summary>
-    public static WebApplication Build(ServerSettings settings, NodeHost host, ILoggerFactory loggers)
+    public static WebApplication Build(ServerSettings settings, NodeHost host, ILoggerFactory loggers, Action<IWebHostBuilder>? configure = null)
     {
         // Require CR LF line endings, because HTTP parsers disagree on whether a bare LF ends a header. This Kestrel switch affects the whole process.
         AppContext.SetSwitch("Microsoft.AspNetCore.Server.Kestrel.DisableHttp1LineFeedTerminators", true);
@@ -72,6 +72,7 @@ internal static class ServerApp
         // The shutdown timeout is longer than the request timeout, so running requests have time to finish. A connection outlasts the shutdown timeout only if
         // its client stops sending or reading.
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500));
+        configure?.Invoke(builder.WebHost);
         WebApplication app = builder.Build();
         app.UseApi();
         return app;

@@ -1,13 +1,14 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
 /// <summary>Requests that must change nothing.</summary>
-[Trait("Speed", "Slow")]
 public sealed class BoundaryTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
@@ -91,20 +92,17 @@ public sealed class BoundaryTests
     }
 
     [Fact]
-    public async Task HostHeader_InAProxyHeader_IsIgnored()
-    {
-        await using TestServer server = await TestServer.StartReadyAsync();
-
-        RawResponse evil = await RawHttp.SendAsync(server.BaseAddress,
-            "GET /v1/kv HTTP/1.1\r\nHost: evil.example\r\nX-Forwarded-Host: localhost\r\nForwarded: host=localhost\r\nConnection: close\r\n\r\n", []);
-
-        ProblemAssert.Is(ProblemType.HostNotAllowed, evil, isWrite: false);
-    }
-
-    [Fact]
     public async Task Request_TooSlow_IsAborted()
     {
-        await using TestServer server = await TestServer.StartReadyAsync();
+        // The test checks the server's own limits, and then shortens their times.
+        await using TestServer server = TestServer.StartWith(web => web.ConfigureKestrel(kestrel =>
+        {
+            KestrelServerLimits limits = kestrel.Limits;
+            Assert.Equal((10.0, 5.0), (limits.RequestHeadersTimeout.TotalSeconds, limits.MinRequestBodyDataRate!.GracePeriod.TotalSeconds));
+            limits.RequestHeadersTimeout = TimeSpan.FromSeconds(2);
+            limits.MinRequestBodyDataRate = new MinDataRate(limits.MinRequestBodyDataRate.BytesPerSecond, TimeSpan.FromSeconds(2));
+        }));
+        await server.BecomesReadyAsync();
         string[] starts = ["GET /livez HTTP/1.1\r\nHost: localhost\r\nX: ", "PUT /v1/kv/slow HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100000\r\n\r\n"];
 
         string[] ends = await Task.WhenAll(starts.Select(start => TrickleAsync(server, start)));

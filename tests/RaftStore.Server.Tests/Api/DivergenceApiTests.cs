@@ -7,7 +7,6 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Api;
 
 /// <summary>The API of a node whose state differs from the others'.</summary>
-[Trait("Speed", "Slow")]
 public sealed class DivergenceApiTests
 {
     [Fact]
@@ -95,7 +94,7 @@ public sealed class DivergenceApiTests
         string initialMembers = string.Join(',', Enumerable.Range(0, 3).Select(i => $"n{i + 1}=127.0.0.1:{peerPorts[i]}"));
         return [.. Enumerable.Range(0, 3).Select(i => TestServer.Start(
             ("name", $"n{i + 1}"), ("listen", $"http://127.0.0.1:{clientPorts[i]}"), ("peer-listen", $"127.0.0.1:{peerPorts[i]}"), ("cluster", initialMembers),
-                ("request-timeout", requestTimeout)))];
+            ("heartbeat-interval", "100ms"), ("election-timeout-min", "1s"), ("request-timeout", requestTimeout)))];
     }
 
     private static async Task QuarantineAsync(TestServer[] all, TestServer wrong)

@@ -114,6 +114,15 @@ public sealed class LimitTests(OneNode node)
     }
 
     [Fact]
+    public async Task HostHeader_InAProxyHeader_IsIgnored()
+    {
+        RawResponse evil = await node.RawAsync(
+            "GET /v1/kv HTTP/1.1\r\nHost: evil.example\r\nX-Forwarded-Host: localhost\r\nForwarded: host=localhost\r\nConnection: close\r\n\r\n");
+
+        ProblemAssert.Is(ProblemType.HostNotAllowed, evil, isWrite: false);
+    }
+
+    [Fact]
     public async Task Host_MissingOrTwice_Is400()
     {
         Assert.Equal(400, (await node.RawAsync("GET /livez HTTP/1.1\r\nConnection: close\r\n\r\n")).Status);

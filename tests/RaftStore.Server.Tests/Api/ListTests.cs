@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Http.Json;
 using System.Text;
 using System.Text.Json.Nodes;
 using RaftStore.Server.Api.Http;
@@ -137,10 +138,7 @@ public sealed class ListTests(OneNode node)
     {
         string prefix = OneNode.Key() + reverse;
         string[] keys = [.. Enumerable.Range(0, 2500).Select(number => $"{prefix}{number:D4}")];
-        foreach (string[] some in keys.Chunk(100))
-        {
-            await Task.WhenAll(some.Select(key => node.PutAsync(key, key)));
-        }
+        await PutManyAsync(keys);
 
         using HttpResponseMessage response = await node.SendAsync(HttpMethod.Get,
             $"/v1/kv?prefix={prefix}&encoding=utf8&reverse={(reverse ? "true" : "false")}", ("Accept", "application/x-ndjson"));
@@ -210,10 +208,7 @@ public sealed class ListTests(OneNode node)
     public async Task DeleteRange_MoreThan10000Keys_IsOneRevision()
     {
         string prefix = OneNode.Key();
-        foreach (int[] some in Enumerable.Range(0, Kv.HardLimits.MaxRangeKeys + 1).Chunk(256))
-        {
-            await Task.WhenAll(some.Select(number => node.PutAsync($"{prefix}{number:D5}", "")));
-        }
+        await PutManyAsync(Enumerable.Range(0, Kv.HardLimits.MaxRangeKeys + 1).Select(number => $"{prefix}{number:D5}"));
 
         JsonNode done = await OneNode.JsonAsync(await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}"));
 
@@ -241,6 +236,17 @@ public sealed class ListTests(OneNode node)
         }
 
         return prefix;
+    }
+
+    /// <summary>Writes each key with itself as the value. Transactions need far fewer requests than puts.</summary>
+    private async Task PutManyAsync(IEnumerable<string> keys)
+    {
+        foreach (string[] some in keys.Chunk(100))
+        {
+            using HttpResponseMessage response = await node.Client.PostAsJsonAsync(
+                "/v1/txn", new { encoding = "utf8", success = some.Select(key => new { put = new { key, value = key } }) });
+            Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
+        }
     }
 
     private async Task<JsonObject> ListAsync(string query)

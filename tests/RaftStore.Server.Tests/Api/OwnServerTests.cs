@@ -1,13 +1,13 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
 /// <summary>Settings that need a server of their own.</summary>
-[Trait("Speed", "Slow")]
 public sealed class OwnServerTests
 {
     [Fact]
@@ -83,7 +83,7 @@ public sealed class OwnServerTests
     [Fact]
     public async Task Value_Of16MiB_RoundTripsIfAllowed()
     {
-        await using TestServer server = await TestServer.StartReadyAsync(("max-value-size", "16MiB"), ("request-timeout", "1m"));
+        await using TestServer server = await TestServer.StartReadyAsync(("max-value-size", "16MiB"));
         using StringContent settings = new("""{"valueBytesMax":16777216}""", Encoding.UTF8, "application/json");
         Assert.True((await server.Client.PatchAsync("/v1/cluster/settings", settings)).IsSuccessStatusCode);
         byte[] value = new byte[16 << 20];
@@ -98,7 +98,15 @@ public sealed class OwnServerTests
     [Fact]
     public async Task Response_UnreadAfterMuchWasSent_IsCutOff()
     {
-        await using TestServer server = await TestServer.StartReadyAsync();
+        // The test checks the server's own TCP_USER_TIMEOUT, and then shortens it.
+        await using TestServer server = TestServer.StartWith(web => TestServer.ChangeListenSocket(web, socket =>
+        {
+            byte[] timeoutMs = new byte[sizeof(int)];
+            socket.GetRawSocketOption((int)ProtocolType.Tcp, optionName: 18, timeoutMs);
+            Assert.Equal(20_000, BitConverter.ToInt32(timeoutMs));
+            ClientSocketOptions.SetStallTimeout(socket, TimeSpan.FromSeconds(3));
+        }));
+        await server.BecomesReadyAsync();
         for (int i = 0; i < 20; i++)
         {
             using HttpResponseMessage put = await server.Client.PutAsync($"/v1/kv/{i}", new ByteArrayContent(new byte[1 << 20]));
@@ -109,10 +117,12 @@ public sealed class OwnServerTests
         await client.ConnectAsync(server.BaseAddress.Host, server.BaseAddress.Port);
         await client.GetStream().WriteAsync("GET /v1/kv HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson\r\n\r\n"u8.ToArray());
 
-        // This request is one of them.
-        Task<bool> AreInFlightAsync(int count) => server.HasMetricAsync($"raftstore_http_requests_in_flight {count}");
-        await TestServer.UntilAsync(() => AreInFlightAsync(2), "the list is being sent");
-        await TestServer.UntilAsync(() => AreInFlightAsync(1), "the list is dropped");
+        byte[] head = new byte[12];
+        await client.GetStream().ReadExactlyAsync(head);
+        Assert.Equal("HTTP/1.1 200", Encoding.ASCII.GetString(head));
+
+        // The one that remains is the request for the metrics.
+        await TestServer.UntilAsync(() => server.HasMetricAsync("raftstore_http_requests_in_flight 1"), "the list is dropped");
     }
 
     private static async Task<bool> IsClosedAsync(TcpClient client)

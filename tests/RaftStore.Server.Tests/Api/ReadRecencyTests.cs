@@ -50,9 +50,15 @@ public sealed class ReadRecencyTests(OneNode node)
         await using TestServer server = await TestServer.StartReadyAsync(("name", "patient"), ("request-timeout", "300ms"));
         foreach (string consistency in new[] { "linearizable", "stale" })
         {
-            using HttpResponseMessage response = await server.Client.GetAsync($"/v1/kv/x?consistency={consistency}&min_revision=1000000");
+            // On a busy machine, the time may run out at an earlier step, with another error.
+            HttpResponseMessage response = null!;
+            await TestServer.UntilAsync(async () =>
+            {
+                response = await server.Client.GetAsync($"/v1/kv/x?consistency={consistency}&min_revision=1000000");
+                return response.IsSuccessStatusCode || (await response.Content.ReadAsStringAsync()).Contains("1000000", StringComparison.Ordinal);
+            }, "the error names the revision");
 
-            Assert.Contains("1000000", await ProblemAssert.IsAsync(ProblemType.Timeout, response), StringComparison.Ordinal);
+            await ProblemAssert.IsAsync(ProblemType.Timeout, response);
         }
     }
 

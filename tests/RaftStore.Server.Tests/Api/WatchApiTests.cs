@@ -182,7 +182,6 @@ public sealed class WatchApiTests(OneNode node)
 }
 
 /// <summary>Watches whose history is compacted.</summary>
-[Trait("Speed", "Slow")]
 public sealed class WatchCompactionTests
 {
     private const int Writes = 160;

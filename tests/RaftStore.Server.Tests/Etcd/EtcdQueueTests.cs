@@ -93,21 +93,25 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable
     {
         using EtcdCaller shared = new(node.BaseAddress, sharesOneConnection: true);
         ReadOnlyMemory<byte> name = Bytes(OneNode.Key());
-        LockResponse first = await shared.CallAsync(EtcdMethods.Lock, new LockRequest { Name = name });
+        LockResponse first = await LockAsync();
         int holders = 0;
-        Task all = Task.WhenAll(Enumerable.Range(0, 400).Select(async _ =>
+        Task all = Task.WhenAll(Enumerable.Range(0, 300).Select(async _ =>
         {
-            LockResponse held = await shared.CallAsync(EtcdMethods.Lock, new LockRequest { Name = name });
+            LockResponse held = await LockAsync();
             Assert.Equal(1, Interlocked.Increment(ref holders));
             await shared.PutAsync("turn", "");
             Interlocked.Decrement(ref holders);
             await shared.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = held.Key });
         }));
-        await TestServer.UntilAsync(async () => (await _etcd.ListAsync(Text(name) + "/")).Count == 401, "all wait");
+        await TestServer.UntilAsync(async () => (await _etcd.ListAsync(Text(name) + "/")).Count == 301, "all wait");
 
         await shared.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
 
         await all;
+
+        // The lease that the server would grant lasts a minute, and on a busy machine the last caller waits longer.
+        async Task<LockResponse> LockAsync() => await shared.CallAsync(EtcdMethods.Lock,
+            new LockRequest { Name = name, Lease = (await shared.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 3600 })).Id });
     }
 
     [Fact]

@@ -6,7 +6,6 @@ using RaftStore.Server.Tests.Hosting;
 namespace RaftStore.Server.Tests.Faults;
 
 /// <summary>Faults on complete nodes that are connected by real sockets.</summary>
-[Trait("Speed", "Slow")]
 public sealed class FaultInjectorTests
 {
     [Fact]

@@ -16,9 +16,11 @@ using RaftStore.Server.Tests.Support;
 namespace RaftStore.Server.Tests.Fuzzing;
 
 /// <summary>No request gets a 500. Each part of a valid request is replaced in turn by every extreme value, on every route of both APIs.</summary>
-[Trait("Speed", "Slow")]
 public sealed partial class ExtremeRequestTests : IAsyncLifetime
 {
+    /// <summary>The default run sends every 97th request. A prime, so that the sample does not keep meeting the same parameter or value.</summary>
+    private const int SampleStep = 97;
+
     /// <summary>Watches and locks wait. They are abandoned after this time, which can hide a failure but not cause one.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(400);
 
@@ -90,30 +92,18 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task OwnApi_ExtremeRequests_NeverFailInside()
-    {
-        foreach (MappedRoute route in MappedRoute.Of(_server).Where(route => route.Etcd is null && route.Policy.MetricName != "etcd"))
-        {
-            await SendAsync(route.Methods.Where(method => method != "HEAD").SelectMany(method => Variations(route, method)));
-        }
-
-        await AssertNoFailureAsync();
-    }
+    public Task OwnApi_SampleOfExtremeRequests_NeverFailInside() => SendToOwnApiAsync(SampleStep);
 
     [Fact]
-    public async Task EtcdApi_ExtremeRequests_NeverFailInside()
-    {
-        IReadOnlyList<MappedRoute> routes = MappedRoute.Of(_server);
-        foreach (FieldInfo field in typeof(EtcdMethods).GetFields())
-        {
-            string path = ((IMethod)field.GetValue(null)!).FullName;
-            string? gateway = routes.FirstOrDefault(route => route.Etcd?.Method.FullName == path && !route.Policy.IsGrpc)?.Path;
-            MethodInfo vary = GetType().GetMethod(nameof(EtcdVariations), BindingFlags.NonPublic | BindingFlags.Instance)!;
-            await SendAsync((IEnumerable<HttpRequestMessage>)vary.MakeGenericMethod(field.FieldType.GenericTypeArguments[0]).Invoke(this, [path, gateway])!);
-        }
+    [Trait("Category", "Extended")]
+    public Task OwnApi_ExtremeRequests_NeverFailInside() => SendToOwnApiAsync(step: 1);
 
-        await AssertNoFailureAsync();
-    }
+    [Fact]
+    public Task EtcdApi_SampleOfExtremeRequests_NeverFailInside() => SendToEtcdApiAsync(SampleStep);
+
+    [Fact]
+    [Trait("Category", "Extended")]
+    public Task EtcdApi_ExtremeRequests_NeverFailInside() => SendToEtcdApiAsync(step: 1);
 
     /// <summary>Also proves that the other tests would notice a failure.</summary>
     [Theory]
@@ -206,6 +196,31 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
     [GeneratedRegex("{.*?}")]
     private static partial Regex Placeholder();
 
+    private async Task SendToOwnApiAsync(int step)
+    {
+        foreach (MappedRoute route in MappedRoute.Of(_server).Where(route => route.Etcd is null && route.Policy.MetricName != "etcd"))
+        {
+            await SendAsync(route.Methods.Where(method => method != "HEAD").SelectMany(method => Variations(route, method)), step);
+        }
+
+        await AssertNoFailureAsync();
+    }
+
+    private async Task SendToEtcdApiAsync(int step)
+    {
+        IReadOnlyList<MappedRoute> routes = MappedRoute.Of(_server);
+        foreach (FieldInfo field in typeof(EtcdMethods).GetFields())
+        {
+            string path = ((IMethod)field.GetValue(null)!).FullName;
+            string? gateway = routes.FirstOrDefault(route => route.Etcd?.Method.FullName == path && !route.Policy.IsGrpc)?.Path;
+            MethodInfo vary = GetType().GetMethod(nameof(EtcdVariations), BindingFlags.NonPublic | BindingFlags.Instance)!;
+            object requests = vary.MakeGenericMethod(field.FieldType.GenericTypeArguments[0]).Invoke(this, [path, gateway])!;
+            await SendAsync((IEnumerable<HttpRequestMessage>)requests, step);
+        }
+
+        await AssertNoFailureAsync();
+    }
+
     private IEnumerable<HttpRequestMessage> Variations(MappedRoute route, string method)
     {
         string body = Bodies.GetValueOrDefault(route.Path, "{}");
@@ -265,8 +280,8 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
         Content = method is "GET" or "DELETE" ? null : new StringContent(body, Encoding.UTF8, "application/json"),
     };
 
-    private Task SendAsync(IEnumerable<HttpRequestMessage> requests)
-        => Parallel.ForEachAsync(requests, new ParallelOptions { MaxDegreeOfParallelism = 48 }, async (request, _) =>
+    private Task SendAsync(IEnumerable<HttpRequestMessage> requests, int step = 1)
+        => Parallel.ForEachAsync(requests.Where((_, index) => index % step == 0), new ParallelOptions { MaxDegreeOfParallelism = 48 }, async (request, _) =>
         {
             using CancellationTokenSource timeout = new(Timeout);
             string body = request.Content is null ? "" : await request.Content.ReadAsStringAsync(CancellationToken.None);

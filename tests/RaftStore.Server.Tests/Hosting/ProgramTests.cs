@@ -5,7 +5,6 @@ using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Hosting;
 
-[Trait("Speed", "Slow")]
 public sealed class ProgramTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-program-");

@@ -29,7 +29,6 @@ public sealed class ClientLimitsTests
     }
 
     [Fact]
-    [Trait("Speed", "Slow")]
     public async Task Bytes_TooMany_MustBeMadeUpFor()
     {
         await using TestServer server = await TestServer.StartReadyAsync(("byte-rate-limit", "100KiB"));
@@ -68,7 +67,6 @@ public sealed class ClientLimitsTests
     }
 
     [Fact]
-    [Trait("Speed", "Slow")]
     public async Task Watches_OfOneClientTooMany_AreRefused()
     {
         await using TestServer server = await TestServer.StartReadyAsync(("client-watch-limit", "2"));

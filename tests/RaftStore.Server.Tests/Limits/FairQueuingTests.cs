@@ -13,10 +13,9 @@ namespace RaftStore.Server.Tests.Limits;
 public sealed class FairQueuingTests
 {
     [Fact]
-    [Trait("Speed", "Slow")]
     public async Task Write_GetsNoSeatInTime_IsRefusedOnEveryApiAndNeverApplied()
     {
-        await using TestServer server = await TestServer.StartReadyAsync();
+        await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "5s"));
         using EtcdCaller etcd = new(server.BaseAddress);
         Action release = TakeAll(server, "writes");
 
@@ -51,7 +50,9 @@ public sealed class FairQueuingTests
         using HttpRequestMessage guarded = new(HttpMethod.Post, renew) { Headers = { { "Idempotency-Key", "once" } } };
         Assert.Equal(HttpStatusCode.OK, (await server.Client.SendAsync(guarded)).StatusCode);
         Assert.Equal(HttpStatusCode.OK, (await server.Client.PostAsync(renew, null)).StatusCode);
-        Assert.Equal(HttpStatusCode.OK, (await server.Client.GetAsync("/readyz")).StatusCode);
+
+        // The probe gives up after a second, so a busy machine may have to ask again. No seat is released meanwhile.
+        await server.BecomesReadyAsync();
         Assert.Equal(HttpStatusCode.OK, (await server.Client.PatchAsync("/v1/cluster/settings", Json("""{"historyAge":"1h"}"""))).StatusCode);
         Assert.Contains("""{"client":"address 127.0.0.1","level":"writes","waiting":1}""", await server.Client.GetStringAsync("/v1/status"));
 

@@ -77,7 +77,7 @@ public sealed class ClientTlsTests : IDisposable
     {
         using TestCa old = new("old");
         await File.AppendAllTextAsync(old.CaPath, "\n" + await File.ReadAllTextAsync(_ca.CaPath));
-        await using TestServer server = Start(_ca.Issue("server", "localhost"), ("tls-client-ca", old.CaPath));
+        await using TestServer server = Start(_ca.Issue("server", "localhost"), ("tls-client-ca", old.CaPath), ("request-timeout", "5s"));
         using HttpClient leaving = Client(server, old.Issue("me", "me"));
         using HttpClient staying = Client(server, _ca.Issue("me", "me"));
         await TestServer.UntilAsync(async () => (await staying.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");

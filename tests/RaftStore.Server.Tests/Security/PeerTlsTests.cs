@@ -32,7 +32,7 @@ public sealed class PeerTlsTests : IDisposable
             }
 
             Eventually.True(() => two.Received.Count == frames.Length, "all frames have arrived");
-            Assert.Equal(frames.Select(frame => frame.Head.ToArray()), two.Received.Select(received => received.Frame.ToArray()));
+            Assert.All(frames.Zip(two.Received), pair => Assert.Equal(pair.First.Head.ToArray().AsSpan(), pair.Second.Frame.ToArray().AsSpan()));
         }
     }
 

@@ -1,32 +1,51 @@
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Hosting.Infrastructure;
+using Microsoft.AspNetCore.Mvc.Testing;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Auth;
 
 namespace RaftStore.Server.Tests.Support;
 
-/// <summary>A complete node in this process: an embedded server, with real sockets and a real data directory.</summary>
-internal sealed class TestServer : IAsyncDisposable
+/// <summary>A complete node in this process, with a real data directory. It uses Kestrel, because the API reads raw targets and counts sockets.</summary>
+/// <remarks>The factory's host is an embedded <see cref="RaftStoreServer"/>. The program's entry point is not used, because it takes over the process's
+/// signals and exit.</remarks>
+internal sealed class TestServer : WebApplicationFactory<TestServer>
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-
-    private readonly RaftStoreServer _server;
-    private readonly DirectoryInfo _data;
+    private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("raftstore-test-");
+    private readonly Dictionary<string, string> _settings;
+    private readonly ILoggerFactory? _log;
+    private readonly Action<IWebHostBuilder>? _configure;
 
     /// <summary>Logs nothing until a test adds a provider.</summary>
     private readonly LoggerFactory _loggers = new([], new LoggerFilterOptions { MinLevel = LogLevel.Error });
 
-    private TestServer(Dictionary<string, string> settings, ILoggerFactory? log)
+    private RaftStoreServer _node = null!;
+
+    private TestServer((string Name, string Value)[] settings, ILoggerFactory? log, Action<IWebHostBuilder>? configure)
     {
-        _data = Directory.CreateTempSubdirectory("raftstore-test-");
-        settings.TryAdd("heartbeat-interval", "15ms");
-        settings.TryAdd("election-timeout-min", "150ms");
-        RaftStoreServerOptions options = new() { DataDirectory = Path.Combine(_data.FullName, "node"), Flags = settings, LoggerFactory = log ?? _loggers };
-        _server = RaftStoreServer.StartAsync(options).GetAwaiter().GetResult();
-        BaseAddress = _server.ClientUrls.Single();
-        Client = new HttpClient(new SocketsHttpHandler { AllowAutoRedirect = false }) { BaseAddress = BaseAddress, Timeout = Deadline };
+        (_settings, _log, _configure) = (settings.ToDictionary(), log, configure);
+        _settings.TryAdd("heartbeat-interval", "15ms");
+        _settings.TryAdd("election-timeout-min", "150ms");
+
+        // No request may time out just because the machine is busy. A test that waits for a timeout sets its own.
+        _settings.TryAdd("request-timeout", "1m");
+        UseKestrel();
+
+        // With Kestrel, the factory ignores ClientOptions.AllowAutoRedirect.
+        PassThroughHandler outer = new();
+        Client = CreateDefaultClient(outer);
+        ((HttpClientHandler)outer.InnerHandler!).AllowAutoRedirect = false;
+        (Client.BaseAddress, Client.Timeout) = (BaseAddress, Eventually.Deadline);
     }
 
     /// <summary>Where clients are served.</summary>
-    public Uri BaseAddress { get; }
+    public Uri BaseAddress => _node.ClientUrls.Single();
 
     /// <summary>Follows no redirect.</summary>
     public HttpClient Client { get; }
@@ -40,15 +59,17 @@ internal sealed class TestServer : IAsyncDisposable
     }
 
     /// <summary>Starts a node.</summary>
-    public static TestServer Start(params (string Name, string Value)[] settings) => StartLogging(log: null, settings);
+    public static TestServer Start(params (string Name, string Value)[] settings) => new(settings, log: null, configure: null);
+
+    /// <summary>Starts a node whose web host the test changes.</summary>
+    public static TestServer StartWith(Action<IWebHostBuilder> configure) => new([], log: null, configure);
 
     /// <summary>Starts a node that writes all its log lines to <paramref name="log"/>.</summary>
-    public static TestServer StartLogging(ILoggerFactory? log, params (string Name, string Value)[] settings)
-        => new(settings.ToDictionary(setting => setting.Name, setting => setting.Value), log);
+    public static TestServer StartLogging(ILoggerFactory? log, params (string Name, string Value)[] settings) => new(settings, log, configure: null);
 
     /// <summary>A service of the server.</summary>
     public T Service<T>()
-        where T : notnull => _server.Services.GetRequiredService<T>();
+        where T : notnull => Services.GetRequiredService<T>();
 
     /// <summary>Waits until the leader has set the quota from its memory. That happens just after the node is ready.</summary>
     public Task HasQuotaAsync() => UntilAsync(
@@ -62,22 +83,78 @@ internal sealed class TestServer : IAsyncDisposable
     public async Task<bool> HasMetricAsync(string line) => (await Client.GetStringAsync("/metrics")).Split('\n').Contains(line);
 
     /// <summary>Waits until something holds.</summary>
-    public static async Task UntilAsync(Func<Task<bool>> condition, string expectation)
-    {
-        using CancellationTokenSource deadline = new(Deadline);
-        using PeriodicTimer look = new(TimeSpan.FromMilliseconds(10));
-        while (!await condition())
-        {
-            Assert.False(deadline.IsCancellationRequested, $"Not within {Deadline.TotalSeconds} s: {expectation}");
-            await look.WaitForNextTickAsync(CancellationToken.None);
-        }
-    }
+    public static Task UntilAsync(Func<Task<bool>> condition, string expectation) => Eventually.HoldsAsync(expectation, condition);
 
-    public async ValueTask DisposeAsync()
+    /// <summary>Changes the socket for clients after the server has set it up. Replaces any earlier change.</summary>
+    public static void ChangeListenSocket(IWebHostBuilder web, Action<Socket> change) => web.ConfigureServices(services =>
+        services.Configure<SocketTransportOptions>(sockets => sockets.CreateBoundListenSocket = endpoint =>
+        {
+            Socket socket = ClientSocketOptions.Listen(endpoint);
+            change(socket);
+            return socket;
+        }));
+
+    public override async ValueTask DisposeAsync()
     {
-        Client.Dispose();
-        await _server.StopAsync();
+        await base.DisposeAsync();
         _loggers.Dispose();
         _data.Delete(recursive: true);
     }
+
+    protected override IHostBuilder CreateHostBuilder() => new WebHostRecorder();
+
+    protected override void ConfigureWebHost(IWebHostBuilder builder)
+    {
+        builder.ConfigureServices(services => services
+            .Replace(ServiceDescriptor.Singleton(_ => new PasswordHashing(iterations: 1000)))
+            .Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromSeconds(5)));
+
+        // Some tests stop reading until they have written much. On a busy machine, that takes longer than the server allows.
+        ChangeListenSocket(builder, socket => ClientSocketOptions.SetStallTimeout(socket, Eventually.Deadline));
+        _configure?.Invoke(builder);
+    }
+
+    protected override IHost CreateHost(IHostBuilder builder)
+    {
+        _node = RaftStoreServer.StartAsync(new RaftStoreServerOptions
+        {
+            DataDirectory = Path.Combine(_data.FullName, "node"),
+            Flags = _settings,
+            LoggerFactory = _log ?? _loggers,
+            ConfigureWebHost = ((WebHostRecorder)builder).Replay,
+        }).GetAwaiter().GetResult();
+        return new StartedHost(_node);
+    }
+
+    /// <summary>Keeps the factory's changes to the web host until the server builds it.</summary>
+    private sealed class WebHostRecorder : HostBuilder, ISupportsConfigureWebHost
+    {
+        private Action<IWebHostBuilder>? _changes;
+
+        public IHostBuilder ConfigureWebHost(Action<IWebHostBuilder> configure, Action<WebHostBuilderOptions> configureOptions)
+        {
+            _changes += configure;
+            return this;
+        }
+
+        /// <summary>The content root is fixed by now, so the factory is told to keep it.</summary>
+        public void Replay(IWebHostBuilder web) =>
+            _changes?.Invoke(web.UseSetting("TEST_CONTENTROOT_RAFTSTORE_SERVER_TESTS", Directory.GetCurrentDirectory()));
+    }
+
+    private sealed class StartedHost(RaftStoreServer node) : IHost
+    {
+        public IServiceProvider Services => node.Services;
+
+        public Task StartAsync(CancellationToken cancellationToken = default) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken = default) => node.StopAsync(cancellationToken);
+
+        public void Dispose()
+        {
+            // Stopping the node has released everything.
+        }
+    }
+
+    private sealed class PassThroughHandler : DelegatingHandler;
 }

@@ -11,8 +11,14 @@ public sealed class CompactionTests
     // Defect: with many watches the hub pauses to gather changes, and then found their history gone.
     [Theory]
     [InlineData(600, 10)]
-    [InlineData(10, 1 << 20)]
-    public async Task Watches_PutsAndAtOnceACompaction_GetEveryChangeWithItsPrevious(int watches, int valueBytes)
+    [InlineData(1, 1 << 20)]
+    public Task Watches_PutsAndAtOnceACompaction_GetEveryChangeWithItsPrevious(int watches, int valueBytes) => PutAndCompactAsync(watches, valueBytes);
+
+    [Fact]
+    [Trait("Category", "Extended")]
+    public Task Watches_TenOfLongValues_GetEveryChangeWithItsPrevious() => PutAndCompactAsync(watches: 10, valueBytes: 1 << 20);
+
+    private static async Task PutAndCompactAsync(int watches, int valueBytes)
     {
         const int Puts = 6;
         await using TestServer server = await TestServer.StartReadyAsync();
