@@ -89,30 +89,11 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable
 
     // Defect: 256 waiting calls filled the connection, and no Unlock got in.
     [Fact]
-    public async Task Lock_HundredsOfCallersOnOneConnection_AllGetTheirTurn()
-    {
-        using EtcdCaller shared = new(node.BaseAddress, sharesOneConnection: true);
-        ReadOnlyMemory<byte> name = Bytes(OneNode.Key());
-        LockResponse first = await LockAsync();
-        int holders = 0;
-        Task all = Task.WhenAll(Enumerable.Range(0, 300).Select(async _ =>
-        {
-            LockResponse held = await LockAsync();
-            Assert.Equal(1, Interlocked.Increment(ref holders));
-            await shared.PutAsync("turn", "");
-            Interlocked.Decrement(ref holders);
-            await shared.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = held.Key });
-        }));
-        await TestServer.UntilAsync(async () => (await _etcd.ListAsync(Text(name) + "/")).Count == 301, "all wait");
+    [Trait("Category", "Extended")]
+    public Task Lock_HundredsOfCallersOnOneConnection_AllGetTheirTurn() => TakeTurnsAsync(callers: 400);
 
-        await shared.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
-
-        await all;
-
-        // The lease that the server would grant lasts a minute, and on a busy machine the last caller waits longer.
-        async Task<LockResponse> LockAsync() => await shared.CallAsync(EtcdMethods.Lock,
-            new LockRequest { Name = name, Lease = (await shared.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 3600 })).Id });
-    }
+    [Fact]
+    public Task Lock_ManyCallersOnOneConnection_AllGetTheirTurn() => TakeTurnsAsync(callers: 30);
 
     [Fact]
     public async Task Lock_KeyOfAWaiterIsDeleted_EndsItsWait()
@@ -155,5 +136,30 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable
             i => _etcd.CallAsync(EtcdMethods.Proclaim, new ProclaimRequest { Leader = leader, Value = Bytes($"{i}") })));
 
         Assert.Equal(Enumerable.Range(2, 20), await observer.ResponseStream.ReadAllAsync().Take(20).Select(seen => (int)seen.Kv!.Version).ToListAsync());
+    }
+
+    private async Task TakeTurnsAsync(int callers)
+    {
+        using EtcdCaller shared = new(node.BaseAddress, sharesOneConnection: true);
+        ReadOnlyMemory<byte> name = Bytes(OneNode.Key() + callers);
+        LockResponse first = await LockAsync();
+        int holders = 0;
+        Task all = Task.WhenAll(Enumerable.Range(0, callers).Select(async _ =>
+        {
+            LockResponse held = await LockAsync();
+            Assert.Equal(1, Interlocked.Increment(ref holders));
+            await shared.PutAsync("turn", "");
+            Interlocked.Decrement(ref holders);
+            await shared.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = held.Key });
+        }));
+        await TestServer.UntilAsync(async () => (await _etcd.ListAsync(Text(name) + "/")).Count == callers + 1, "all wait");
+
+        await shared.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
+
+        await all;
+
+        // The lease that the server would grant lasts a minute, and on a busy machine the last caller waits longer.
+        async Task<LockResponse> LockAsync() => await shared.CallAsync(EtcdMethods.Lock,
+            new LockRequest { Name = name, Lease = (await shared.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 3600 })).Id });
     }
 }
