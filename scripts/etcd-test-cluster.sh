@@ -59,7 +59,7 @@ write_flags() { # I FLAG...
   shift
   [[ " $* " != *" --tls-cert "* ]] || scheme=https
   printf '%s\n' --name "m$i" --data "$data/$i" --listen "$scheme://$(client "$i")" --peer-listen "${added_as:-$(peer "$i")}" \
-    --heartbeat "$((election_ms / 10))ms" --election-timeout-lower "${election_ms}ms" --enable-fault-injection "$@" >"$data/$i.flags"
+    --heartbeat-interval "$((election_ms / 10))ms" --election-timeout-min "${election_ms}ms" --enable-fault-injection "$@" >"$data/$i.flags"
 }
 
 wait_ready() { # I...
@@ -93,7 +93,7 @@ reset)
     auth-token-ttl=*) flags+=(--login-ttl "${setting#*=}s") ;;
     client-cert-auth=true) flags+=(--tls-client-auth required) ;;
     snapshot-count=*) flags+=(--snapshot-log-size 64KiB) ;;
-    experimental-snapshot-catchup-entries=*) flags+=(--kept-log-size 0) ;;
+    experimental-snapshot-catchup-entries=*) flags+=(--log-retention-size 0) ;;
     experimental-watch-progress-notify-interval=*) flags+=(--etcd-progress-interval "${setting#*=}") ;;
     # RaftStore is like this anyway: it accepts pings at any rate.
     grpc-keepalive-min-time=* | max-txn-ops=128) ;;

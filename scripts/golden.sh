@@ -21,12 +21,9 @@ work=$(mktemp -d)
 pid=
 trap '[[ -z $pid ]] || kill "$pid"; rm -rf "$work"' EXIT
 
-# From rules version 5 on, a member's placement is in the configuration.
-placement=()
-if [[ $("$programs/raftstore" --help) == *--zone* ]]; then placement=(--zone golden --leader-priority 1); fi
-
 start() {
-  "$programs/raftstore" --data "$work/data" --listen "$url" --peer-listen "127.0.0.1:$((port + 1))" "${placement[@]}" "$@" >>"$work/log" 2>&1 &
+  "$programs/raftstore" --data "$work/data" --listen "$url" --peer-listen "127.0.0.1:$((port + 1))" \
+    --zone golden --leader-priority 1 "$@" >>"$work/log" 2>&1 &
   pid=$!
   curl -fsS --retry 300 --retry-delay 1 --retry-all-errors -o /dev/null "$url/readyz" 2>/dev/null || die 1 "The node did not start: $(<"$work/log")"
 }

@@ -25,7 +25,7 @@
 #   Install       follows docs/install.md on three Debian systems with systemd;
 #                 needs root and scripts/package.sh, so it runs only if named
 #   Upgrade       a rolling upgrade from an older commit, and the way back;
-#                 FROM=COMMIT chooses another with rules version 1
+#                 FROM=COMMIT chooses a later one than 63842dad
 #   Zones         real delay between network namespaces: slow leaders, zones,
 #                 the table of docs/regions.md, and ten minutes of overload
 #                 (OVERLOAD_SECONDS=N); needs root and an idle machine, so it
@@ -147,9 +147,7 @@ build_commit() (
   trap 'rm -rf "$sources"' EXIT
   git archive "$1" | tar -x -C "$sources"
   cd "$sources"
-  project=src/raftstore
-  [[ -d $project ]] || project=src/RaftStore.Server
-  dotnet_build "$project" -c Release -p:RunAnalyzers=false -o "$sources/out" >&2
+  dotnet_build src/raftstore -c Release -p:RunAnalyzers=false -o "$sources/out" >&2
   mkdir -p "${2%/*}"
   mv "$sources/out" "$2"
 )
@@ -157,8 +155,8 @@ build_commit() (
 require_dotnet
 cd "$REPO"
 if [[ $* == *Upgrade* ]]; then
-  # The oldest commit with today's file formats.
-  from=$(git rev-parse -q --verify "${FROM:-e202373}^{commit}") || die 1 "This clone lacks the commit ${FROM:-e202373}. Run 'git fetch --unshallow'."
+  # The oldest commit whose data this build supports.
+  from=$(git rev-parse -q --verify "${FROM:-63842dad}^{commit}") || die 1 "This clone lacks the commit ${FROM:-63842dad}. Run 'git fetch --unshallow'."
   export OLD_RAFTSTORE=$tools/raftstore-$from/raftstore.dll
   if [[ ! -f $OLD_RAFTSTORE ]]; then
     say "Building ${from:0:7} …"

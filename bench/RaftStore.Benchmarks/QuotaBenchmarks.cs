@@ -26,7 +26,6 @@ public class QuotaBenchmarks
     public void Setup()
     {
         (_store, _index) = (new KvStore(), 0);
-        Apply(new UpgradeRulesCommand(RulesVersion.Latest).Encode());
         Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 400L * Keys)]));
         for (int tenant = 0; tenant < Quotas; tenant++)
         {

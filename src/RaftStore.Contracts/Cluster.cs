@@ -79,11 +79,10 @@ public sealed record SnapshotTransfer(long HeldBytes, long Bytes);
 /// <param name="Instance">The id of the new node's data directory, as 16 hexadecimal digits. Present only if the node itself asks to join.</param>
 /// <param name="Rejoin">Only with <paramref name="Instance"/>. True if the node is rejoining with a new data directory. The node then replaces the member that
 /// has the same name and peer address.</param>
-/// <param name="Zone">The zone, in the same format as a member name. When the new node starts, its <c>--zone</c> flag overrides this field. This field is
-/// ignored if the cluster's rules version is below 5.</param>
+/// <param name="Zone">The zone, in the same format as a member name. When the new node starts, its <c>--zone</c> flag overrides this field.</param>
 /// <param name="LeaderPriority">The leader priority, from -1,000,000 to 1,000,000. When the new node starts, its <c>--leader-priority</c> flag overrides this
-/// field. This field is ignored if the cluster's rules version is below 5.</param>
-/// <param name="ReadReplica">If true, the member is a read replica and is never promoted. Needs rules version 5.</param>
+/// field.</param>
+/// <param name="ReadReplica">If true, the member is a read replica and is never promoted.</param>
 public sealed record AddMemberRequest(
     string Name,
     string Peer,

@@ -104,7 +104,7 @@ public sealed record CertificateInfo(string For, DateTime NotAfter, DateTime? Ca
 /// <param name="LimitBytes">The budget, <c>--max-memory</c>.</param>
 /// <param name="Parts">The estimated memory use of each component, in bytes. The components are <c>state</c>, <c>history</c>, <c>reclaimable</c>, <c>log</c>,
 /// <c>requests</c>, <c>responses</c> and <c>watches</c>. Only callers with the <c>metrics</c> permission see this field.</param>
-/// <param name="MaxQuotaBytes">The largest quota that fits into the budget; absent in older versions.</param>
+/// <param name="MaxQuotaBytes">The largest quota that fits into the budget.</param>
 public sealed record MemoryUse(long UsedBytes = 0, long LimitBytes = 0, IReadOnlyDictionary<string, long>? Parts = null, long? MaxQuotaBytes = null);
 
 /// <summary>The median, 99th percentile and maximum duration of the last 1,024 log writes, sync included, in microseconds.</summary>

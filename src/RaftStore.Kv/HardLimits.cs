@@ -7,19 +7,16 @@ public static class HardLimits
     /// <summary>The longest key, in bytes.</summary>
     public const int MaxKeyBytes = 64 << 10;
 
-    /// <summary>The longest key before rules version 4, in bytes.</summary>
-    internal const int MaxKeyBytesBeforeV4 = 4096;
-
     /// <summary>The largest value that the cluster settings can allow, in bytes.</summary>
     public const int MaxValueBytes = 16 << 20;
 
-    /// <summary>Maximum number of keys in one range delete, transaction or lease before rules version 3.</summary>
+    /// <summary>The highest limit that the cluster settings can put on the keys of one range delete or transaction.</summary>
     public const int MaxRangeKeys = 10_000;
 
     /// <summary>Maximum encoded bytes of the items in one result. The limit is large enough for one item of the maximum size. A result with this many bytes of
     /// items can still be forwarded in one peer frame, even with <see cref="MaxPlainOperations"/> operations.</summary>
     public const int MaxResultBytes = MaxValueBytes + (16 << 10);
 
-    /// <summary>Maximum total comparisons and operations of a transaction, in the HTTP API and before rules version 4.</summary>
+    /// <summary>Maximum total comparisons and operations of a transaction in the HTTP API.</summary>
     public const int MaxPlainOperations = 512;
 }

@@ -13,36 +13,35 @@ public sealed record KvLimits
     /// <summary>The bytes charged to the quota for each tombstone.</summary>
     public const int TombstoneBytes = 48;
 
-    /// <summary>The value of a limit that is not set. Leaving a limit unset requires rules version 3.</summary>
+    /// <summary>The value of a limit that is not set.</summary>
     public const long None = 1L << 60;
 
-    /// <summary>The per-version overhead before rules version 3, in bytes. Rules versions 1 and 2 count the overhead towards the history limit, but not towards
-    /// the quota.</summary>
-    internal const int VersionOverheadBytesBeforeV3 = 128;
+    /// <summary>The quota while neither the operator nor a leader has set one, in bytes.</summary>
+    private const long FallbackQuotaBytes = 8L << 30;
 
-    /// <summary>The limits that a new store starts with, under rules version 1. See <see cref="Upgrade"/>.</summary>
+    /// <summary>The limits that a new store starts with.</summary>
     public static readonly KvLimits Default = new();
 
     /// <summary>The operator's quota in bytes, or <see cref="None"/>.</summary>
-    public long QuotaBytes { get; init; } = 8L << 30;
+    public long QuotaBytes { get; init; } = None;
 
     /// <summary>The largest quota that fits in every voter's memory, in bytes; <see cref="None"/> until a leader has set it.</summary>
     public long MemoryQuotaBytes { get; init; } = None;
 
     /// <summary>The active quota: the lower of the operator's quota and the memory quota, or 8 GiB while neither is set.</summary>
-    public long EffectiveQuotaBytes => Math.Min(QuotaBytes, MemoryQuotaBytes) is < None and long bytes ? bytes : Default.QuotaBytes;
+    public long EffectiveQuotaBytes => Math.Min(QuotaBytes, MemoryQuotaBytes) is < None and long bytes ? bytes : FallbackQuotaBytes;
 
     /// <summary>The longest key that a put may have, in bytes.</summary>
-    public int MaxKeyBytes { get; init; } = HardLimits.MaxKeyBytesBeforeV4;
+    public int MaxKeyBytes { get; init; } = HardLimits.MaxKeyBytes;
 
-    /// <summary>The largest value that a put may have, in bytes.</summary>
-    public int MaxValueBytes { get; init; } = 1 << 20;
+    /// <summary>The largest value that a put may have, in bytes. The default is etcd's limit for a whole request.</summary>
+    public int MaxValueBytes { get; init; } = 1536 << 10;
 
     /// <summary>Maximum number of keys that one range delete or transaction may touch, or <see cref="None"/>.</summary>
-    public long MaxRangeKeys { get; init; } = HardLimits.MaxRangeKeys;
+    public long MaxRangeKeys { get; init; } = None;
 
     /// <summary>How long a revision stays readable after it is superseded, in milliseconds of cluster time, or <see cref="None"/>.</summary>
-    public long HistoryAgeMs { get; init; } = 10 * 60 * 1000;
+    public long HistoryAgeMs { get; init; } = None;
 
     /// <summary>The share of the quota that history may take, in percent.</summary>
     public int HistoryPercent { get; init; } = 25;
@@ -51,8 +50,7 @@ public sealed record KvLimits
     /// history is dropped.</summary>
     public long MaxHistoryBytes => (EffectiveQuotaBytes / 100 * HistoryPercent) + (EffectiveQuotaBytes % 100 * HistoryPercent / 100);
 
-    /// <summary>The number of recent revisions that are kept regardless of age. Before rules version 3, this many revisions are kept even if history exceeds
-    /// its size limit.</summary>
+    /// <summary>The number of recent revisions that are kept regardless of age.</summary>
     public long MinHistoryRevisions { get; init; } = 1000;
 
     /// <summary>True to refuse every put, as if the quota were reached. Deletes still work.</summary>
@@ -71,24 +69,4 @@ public sealed record KvLimits
         && HistoryPercent is >= 0 and <= 100
         && MinHistoryRevisions >= 0
         && MaxClientLeases >= 0;
-
-    /// <summary>Returns the limits after an upgrade from the previous rules version. A limit that still has its old default value is set to the new
-    /// default.</summary>
-    internal KvLimits Upgrade(RulesVersion version) => version switch
-    {
-        RulesVersion.V3 => this with
-        {
-            QuotaBytes = QuotaBytes == Default.QuotaBytes ? None : QuotaBytes,
-            HistoryAgeMs = HistoryAgeMs == Default.HistoryAgeMs ? None : HistoryAgeMs,
-            MaxRangeKeys = MaxRangeKeys == Default.MaxRangeKeys ? None : MaxRangeKeys,
-        },
-        RulesVersion.V4 => this with
-        {
-            MaxKeyBytes = MaxKeyBytes == Default.MaxKeyBytes ? HardLimits.MaxKeyBytes : MaxKeyBytes,
-
-            // 1.5 MiB is etcd's limit for a whole request.
-            MaxValueBytes = MaxValueBytes == Default.MaxValueBytes ? 1536 << 10 : MaxValueBytes,
-        },
-        _ => this,
-    };
 }

@@ -36,9 +36,6 @@ public enum KvStatus : byte
     /// <summary>The lease already exists; nothing changed.</summary>
     LeaseExists = 9,
 
-    /// <summary>The lease already has <see cref="Tables.KvLease.MaxKeys"/> keys; nothing changed.</summary>
-    LeaseFull = 10,
-
     /// <summary>Another owner holds the lock; nothing changed. The name of the lock's current owner is returned as the value of the
     /// <see cref="KvResult.Previous"/> item.</summary>
     LockHeld = 11,
@@ -75,7 +72,7 @@ public enum KvStatus : byte
     /// <summary>The write would exceed the quota of a prefix, which is <see cref="KvResult.Quota"/>; nothing changed.</summary>
     PrefixQuotaReached = 21,
 
-    /// <summary>The store already has <see cref="PrefixQuota.MaxCount"/> quotas, or the rules version does not support quotas; nothing changed.</summary>
+    /// <summary>The store already has <see cref="PrefixQuota.MaxCount"/> quotas; nothing changed.</summary>
     TooManyQuotas = 22,
 }
 

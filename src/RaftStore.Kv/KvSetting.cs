@@ -18,7 +18,7 @@ public enum KvSettingUnit
 
 /// <summary>One of the cluster's settings: its name, its range, and its field in <see cref="KvLimits"/>.</summary>
 /// <remarks>Each setting's id and allowed range are part of the settings command's format. If two nodes disagreed on a setting's allowed range, they could
-/// apply the same log entry differently. Allowing more values for a setting needs a new rules version; see <see cref="RulesFor"/>.</remarks>
+/// apply the same log entry differently. Allowing more values for a setting needs a new rules version.</remarks>
 public sealed class KvSetting
 {
     private readonly Func<KvLimits, long> _read;
@@ -98,11 +98,6 @@ public sealed class KvSetting
 
     /// <summary>True if the setting may have that value.</summary>
     public bool Allows(long value) => (value >= Min && value <= Max) || (AllowsNone && value == KvLimits.None);
-
-    /// <summary>The minimum rules version for proposing this value. A build that does not support the returned rules version cannot decode this
-    /// value.</summary>
-    public RulesVersion RulesFor(long value) => Name == "keyBytesMax" && value > HardLimits.MaxKeyBytesBeforeV4 ? RulesVersion.V4
-        : IsAutomatic || value == KvLimits.None ? RulesVersion.V3 : RulesVersion.V1;
 
     /// <summary>Reads this setting's value from the given limits.</summary>
     public long ValueIn(KvLimits limits) => _read(limits);

@@ -7,23 +7,14 @@ namespace RaftStore.Kv;
 /// the differences.</remarks>
 public enum RulesVersion
 {
-    /// <summary>The initial rules of an empty store. Builds from before the rules were versioned behave like version 1.</summary>
-    V1 = 1,
+    /// <summary>The log has not named its rules yet. The first command of every log is an <see cref="Commands.UpgradeRulesCommand"/>.</summary>
+    None = 0,
 
-    /// <summary>Version 2 checks permissions for a command's side effects, and gives each account its own idempotency keys. Every result also fits in
-    /// <see cref="KvResult.MaxBytes"/>.</summary>
-    V2 = 2,
-
-    /// <summary>The quota includes memory overhead. Old history is dropped to make room for puts. Ranges have no size limit by default. The changes within a
-    /// revision are listed in execution order.</summary>
-    V3 = 3,
-
-    /// <summary>Adopts etcd's limits on sizes, transactions and names. Each lease keeps its remaining TTL across a leader change.</summary>
-    V4 = 4,
-
-    /// <summary>Adds prefix quotas and member placement (zone and leader priority). The log entry of a forwarded write records which member forwarded
-    /// it.</summary>
+    /// <summary>The rules of commit 63842dad.</summary>
     V5 = 5,
+
+    /// <summary>The oldest version that this build supports.</summary>
+    Oldest = V5,
 
     /// <summary>The newest version that this build supports.</summary>
     Latest = V5,

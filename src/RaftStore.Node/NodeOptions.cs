@@ -9,12 +9,12 @@ public sealed record NodeOptions
     /// <summary>The id of this node's cluster. Messages from other clusters are dropped.</summary>
     public required ClusterId Cluster { get; init; }
 
-    /// <summary>The newest rules version that this node offers to the cluster. Tests lower this version to simulate an older build.</summary>
+    /// <summary>The newest rules version that this node offers to the cluster. Tests change this version to simulate another build.</summary>
     public RulesVersion MaxRulesVersion { get; init; } = RulesVersion.Latest;
 
-    /// <summary>The newest rules version of the build that bootstrapped the cluster; 0 if unknown. While this node leads, it automatically raises the cluster's
-    /// rules version to this value.</summary>
-    public RulesVersion BootstrapRulesVersion { get; init; } = RulesVersion.Latest;
+    /// <summary>Whether this node learns the outcomes of its forwarded writes from the log. Tests turn this off to reach the fallback that a node needs after
+    /// it installs a snapshot.</summary>
+    internal bool RecordsOrigins { get; init; } = true;
 
     /// <summary>This node's zone and leader priority. The node publishes them in the cluster configuration.</summary>
     public Placement Placement { get; init; } = Placement.None;

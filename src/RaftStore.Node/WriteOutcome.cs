@@ -46,10 +46,6 @@ public enum RefusalReason
     /// <summary>The command would take the store over this node's own size limit (<c>--quota</c>). The server checks the node's quota before it passes a
     /// command to the replica.</summary>
     NodeQuota,
-
-    /// <summary>The command needs a newer rules version, which some members may not support. The server checks the rules version before it proposes a
-    /// command.</summary>
-    OldRules,
 }
 
 /// <summary>The outcome of a write.</summary>

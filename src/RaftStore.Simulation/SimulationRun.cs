@@ -218,7 +218,7 @@ internal sealed class SimulationRun : SimulatedWorld
                 return $"{machine.Id} was removed but does not know it";
             }
 
-            if (machine.Replica?.View?.Rules >= RulesVersion.V5 && members.Find(machine.Id)!.Zone != machine.Zone)
+            if (machine.Replica?.View is not null && members.Find(machine.Id)!.Zone != machine.Zone)
             {
                 return $"{machine.Id} has not published its zone";
             }

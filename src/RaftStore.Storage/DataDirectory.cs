@@ -29,10 +29,6 @@ public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, B
     /// <summary>The instance id that this node sent in its join request; 0 for an initial member.</summary>
     public ulong Instance { get; init; }
 
-    /// <summary>The newest rules version that this node supported at bootstrap. The version is 0 for a node that joined later, a restored node, or an identity
-    /// file from a build that lacked this field.</summary>
-    public int BootstrapRulesVersion { get; init; }
-
     /// <summary>True if the node joined as a read replica. The role is fixed for the lifetime of this identity.</summary>
     public bool IsReadReplica => InitialMembers.IsReadReplica(Node);
 }

@@ -44,11 +44,6 @@ internal static class IdentityFile
                 json.WriteString("instance", Hex(identity.Instance));
             }
 
-            if (identity.BootstrapRulesVersion != 0)
-            {
-                json.WriteNumber("bootstrapRulesVersion", identity.BootstrapRulesVersion);
-            }
-
             json.WriteEndObject();
         }
 
@@ -171,7 +166,6 @@ internal static class IdentityFile
             members)
         {
             Instance = hasJoined ? Hex(instance) : 0,
-            BootstrapRulesVersion = root.TryGetProperty("bootstrapRulesVersion", out JsonElement rules) ? rules.GetInt32() : 0,
         };
     }
 

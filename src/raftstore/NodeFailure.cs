@@ -42,6 +42,7 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
         ApplyException { InnerException: UnknownCommandException { IsRulesUpgrade: true } cause } => new NodeFailure(
             DataDirectory,
             $"This build is too old: {cause.Message}. A finalized upgrade cannot be rolled back. No data is lost: start the newer version again."),
+        ApplyException { InnerException: UnknownCommandException { IsTooOld: true } cause } => new NodeFailure(DataDirectory, cause.Message),
         ApplyException failed => new NodeFailure(Invariant, Describe(failed)),
         KvInvariantException broken => new NodeFailure(
             Invariant,

@@ -2,6 +2,7 @@ using System.Formats.Tar;
 using System.IO.Compression;
 using System.Net.Http.Headers;
 using System.Net.Http.Json;
+using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
@@ -19,6 +20,8 @@ namespace RaftStore.Cluster.Tests;
 /// change of the rules needs a new <see cref="RulesVersion"/>.</summary>
 public sealed class GoldenDataTests : IDisposable
 {
+    private const string WayToUpgrade = "run the build of commit 63842dad on it, run kvctl upgrade finalize";
+
     private static readonly string Folder = Path.Combine(ServerProgram.RepositoryRoot, "tests", "RaftStore.Cluster.Tests", "Golden");
 
     private readonly TestCluster _cluster = new(Launchers.Any, 1);
@@ -39,9 +42,9 @@ public sealed class GoldenDataTests : IDisposable
     [Fact]
     public void Archives_EveryRulesVersion_HasOne()
     {
-        IEnumerable<RulesVersion> recorded = Names.Select(name => (RulesVersion)((int?)Read(Unpack(name), "status.json")["rulesVersion"] ?? 1));
+        IEnumerable<RulesVersion> recorded = Names.Select(name => (RulesVersion)(int)Read(Unpack(name), "status.json")["rulesVersion"]!);
 
-        Assert.Equal(Enum.GetValues<RulesVersion>().Distinct(), recorded.Distinct().Order());
+        Assert.Equal(Enum.GetValues<RulesVersion>().Where(rules => rules >= RulesVersion.Oldest).Distinct(), recorded.Distinct().Order());
     }
 
     [Theory]
@@ -74,11 +77,11 @@ public sealed class GoldenDataTests : IDisposable
         string golden = Unpack(name);
         for (int start = 0; start < 2; start++)
         {
-            using IRunningServer process = Start(golden);
+            using IRunningServer process = Start(Path.Combine(golden, "data"));
             await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
             using HttpResponseMessage response = await _root.PostAsJsonAsync(Node.ClientAddress + "/v1/cluster/finalize", new JsonObject());
             JsonNode finalized = JsonNode.Parse(await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync())!;
-            int before = start == 0 ? (int?)Read(golden, "status.json")["rulesVersion"] ?? 1 : (int)RulesVersion.Latest;
+            int before = start == 0 ? (int)Read(golden, "status.json")["rulesVersion"]! : (int)RulesVersion.Latest;
             Assert.Equal((before, (int)RulesVersion.Latest), ((int)finalized["previousRulesVersion"]!, (int)finalized["rulesVersion"]!));
 
             JsonNode keys = await GetAsync("/v1/kv?prefix=");
@@ -88,6 +91,37 @@ public sealed class GoldenDataTests : IDisposable
         }
     }
 
+    [Theory]
+    [InlineData("TooOld/e202373.tar.gz", true)]
+    [InlineData("TooOld/e202373.tar.gz", false)]
+    [InlineData("TooOld/rules-4.tar.gz", true)]
+    [InlineData("TooOld/rules-4.tar.gz", false)]
+    public async Task DirectoryAndBackup_OfOlderRules_AreRefusedUntouched(string name, bool hasSnapshot)
+    {
+        string golden = Unpack(name);
+        string snapshots = Path.Combine(golden, "data", "snapshots");
+        Array.ForEach(hasSnapshot ? [] : Directory.GetFiles(snapshots), File.Delete);
+        await File.WriteAllTextAsync(Path.Combine(snapshots, "unfinished.tmp"), "a start would remove this");
+
+        await AssertRefusedUntouchedAsync(Path.Combine(golden, "data"));
+
+        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(
+            () => BackupFile.Check(new PosixFileSystem(), Path.Combine(golden, "backup.snap")));
+        Assert.Contains(WayToUpgrade, refusal.Message, StringComparison.Ordinal);
+    }
+
+    // The log does not say that this write is committed, so the replay does not reach it.
+    [Fact]
+    public async Task Log_WriteBeforeItsRules_IsRefusedUntouched()
+    {
+        Node.Start();
+        await _cluster.PutAsync(Node, "k", "v");
+        Assert.Equal(0, await Node.StopAsync());
+        RewriteLog(Node.DataPath, batches => [batches[0], WithCommand(batches[1], PutCommand.Encode("k"u8, "v"u8))]);
+
+        await AssertRefusedUntouchedAsync(Node.DataPath);
+    }
+
     // As after an upgrade to a build that judges one entry differently.
     [Fact]
     public async Task Replay_OtherHashThanItsWriters_RefusesToStart()
@@ -95,7 +129,7 @@ public sealed class GoldenDataTests : IDisposable
         Node.Start();
         await _cluster.PutAsync(Node, "k", "acknowledged");
         Assert.Equal(0, await Node.StopAsync());
-        long index = ReplaceLastCommand(Node.DataPath, PutCommand.Encode("k"u8, "judged otherwise"u8));
+        long index = RewriteLog(Node.DataPath, batches => [.. batches.SkipLast(1), WithCommand(batches[^1], PutCommand.Encode("k"u8, "judged otherwise"u8))]);
 
         Node.Start();
 
@@ -108,8 +142,14 @@ public sealed class GoldenDataTests : IDisposable
 
     private static JsonNode Read(string golden, string file) => JsonNode.Parse(File.ReadAllBytes(Path.Combine(golden, file)))!;
 
-    /// <summary>Writes the log again with another last command, and keeps the checkpoint.</summary>
-    private static long ReplaceLastCommand(string path, byte[] command)
+    private static EntryBatch WithCommand(EntryBatch batch, byte[] command) => EntryBatch.Seal(batch.Last, batch.ClusterTimeMs, EntryKind.Command, [command]);
+
+    private static string[] HashFiles(string path) => [.. Directory.GetFiles(path, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)
+        .Select(file => $"{file} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))}")];
+
+    /// <summary>Writes the log again with other batches, and keeps the checkpoint.</summary>
+    /// <returns>The last index.</returns>
+    private static long RewriteLog(string path, Func<IReadOnlyList<EntryBatch>, EntryBatch[]> change)
     {
         PosixFileSystem files = new();
         using DataDirectory directory = DataDirectory.Open(files, path);
@@ -117,16 +157,15 @@ public sealed class GoldenDataTests : IDisposable
         RecoveredLog found = WriteAheadLog.Read(files, directory.WalPath, cluster, new WalOptions(), EntryId.Zero);
         byte[] checkpoint = File.ReadAllBytes(CheckpointFile.PathIn(directory.WalPath));
         Directory.Delete(directory.WalPath, recursive: true);
-        EntryBatch last = found.Batches[^1];
+        EntryBatch[] batches = change(found.Batches);
         using (WriteAheadLog log = WriteAheadLog.Open(files, directory.WalPath, cluster, new WalOptions(), EntryId.Zero, out _))
         {
-            EntryBatch other = EntryBatch.Seal(last.Last, last.ClusterTimeMs, EntryKind.Command, [command]);
-            log.Append(new PersistRequest { Token = new PersistToken(1), HardState = found.HardState, Batches = [.. found.Batches.SkipLast(1), other] });
+            log.Append(new PersistRequest { Token = new PersistToken(1), HardState = found.HardState, Batches = [.. batches] });
             log.Sync();
         }
 
         File.WriteAllBytes(CheckpointFile.PathIn(directory.WalPath), checkpoint);
-        return last.LastIndex;
+        return batches[^1].LastIndex;
     }
 
     private string Unpack(string name)
@@ -137,8 +176,17 @@ public sealed class GoldenDataTests : IDisposable
         return target;
     }
 
-    private IRunningServer Start(string golden)
-        => Launchers.Any.Start(["--data", Path.Combine(golden, "data"), "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress]);
+    private IRunningServer Start(string data) => Launchers.Any.Start(["--data", data, "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress]);
+
+    private async Task AssertRefusedUntouchedAsync(string data)
+    {
+        string[] before = HashFiles(data);
+        using IRunningServer process = Start(data);
+
+        Assert.Equal(3, await process.ExitCodeAsync());
+        Assert.Contains(WayToUpgrade, process.Output, StringComparison.Ordinal);
+        Assert.Equal(before, HashFiles(data));
+    }
 
     private async Task<JsonNode> GetAsync(string target) => JsonNode.Parse(await _root.GetStringAsync(Node.ClientAddress + target))!;
 }

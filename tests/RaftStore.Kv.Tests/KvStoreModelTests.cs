@@ -15,9 +15,9 @@ public sealed class KvStoreModelTests
         { 1, 600_000, 25, 1_000, 8L << 30, [KvStatus.Done, KvStatus.ConditionFailed] },
         { 2, 500, 25, 5, 2_000_000, [KvStatus.Done, KvStatus.ConditionFailed] },
         { 3, 600_000, 50, 5, 8_000, [KvStatus.Done, KvStatus.ConditionFailed] },
-        { 4, 0, 0, 0, 250, [KvStatus.Done, KvStatus.ConditionFailed, KvStatus.QuotaReached] },
+        { 4, 0, 0, 0, 1_000, [KvStatus.Done, KvStatus.ConditionFailed, KvStatus.QuotaReached] },
         { 5, 1_000, 50, 30, 12_000, [KvStatus.Done, KvStatus.ConditionFailed] },
-        { 6, 300, 100, 1, 500, [KvStatus.Done, KvStatus.ConditionFailed, KvStatus.QuotaReached] },
+        { 6, 300, 100, 1, 1_500, [KvStatus.Done, KvStatus.ConditionFailed, KvStatus.QuotaReached] },
     };
 
     [Theory]
@@ -59,15 +59,15 @@ public sealed class KvStoreModelTests
     }
 
     [Theory]
-    [InlineData(11, 12, 0, 1)]
+    [InlineData(11, 12, 0, 4)]
     [InlineData(12, 30, 0, 1)]
     [InlineData(13, 25, 3, 1)]
-    [InlineData(14, 60, 0, 2)]
+    [InlineData(14, 60, 0, 5)]
     [InlineData(15, 60, 39, 5)]
     public void Store_Compacted_MatchesNaiveStore(int seed, int compactOneIn, int maxPauseMs, int historyKiB)
     {
         // While time stands still, a backlog lasts for many entries, so that later compactions and the policy interact with it.
-        KvLimits limits = new() { QuotaBytes = 100L * (historyKiB << 10), HistoryPercent = 1, MinHistoryRevisions = 20 };
+        KvLimits limits = new() { QuotaBytes = 100L * (historyKiB << 10), HistoryPercent = 1, HistoryAgeMs = 600_000, MinHistoryRevisions = 20 };
         NaiveStore naive = new(limits);
         KvState state = new(limits, versions: new VersionStore(segmentBytes: 512));
         KvStore store = new(state);
@@ -104,7 +104,7 @@ public sealed class KvStoreModelTests
 
     [Theory]
     [InlineData(21, 2, 8L << 30)]
-    [InlineData(22, 2, 500)]
+    [InlineData(22, 2, 1_000)]
     [InlineData(23, 1, 8L << 30)]
     public void Store_RandomTransactions_MatchesNaiveStore(int seed, int transactOneIn, long quotaBytes)
     {

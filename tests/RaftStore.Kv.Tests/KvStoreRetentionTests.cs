@@ -37,7 +37,7 @@ public sealed class KvStoreRetentionTests
     [Fact]
     public void History_NewestRevisions_AlwaysStay()
     {
-        KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 0, HistoryPercent = 0, MinHistoryRevisions = 1_000 });
+        KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 0, MinHistoryRevisions = 1_000 });
         for (int i = 1; i <= 1_001; i++)
         {
             Apply(store, i, PutCommand.Encode("a"u8, "v"u8));
@@ -61,10 +61,10 @@ public sealed class KvStoreRetentionTests
             Assert.True(state.HistoryBytes <= 10_000);
         }
 
-        // Eight replaced versions of 1,129 bytes fit below the limit; a ninth does not.
-        Assert.Equal(8 * (1 + ValueBytes + KvLimits.VersionOverheadBytesBeforeV3), state.HistoryBytes);
-        Assert.Equal(1 + 100 - 8, store.Current.CompactedRevision);
-        Assert.Equal(9 * (1 + ValueBytes), store.Current.StoredBytes);
+        // Nine replaced versions of 1,081 bytes fit below the limit; a tenth does not.
+        Assert.Equal(9 * (1 + ValueBytes + KvLimits.VersionOverheadBytes), state.HistoryBytes);
+        Assert.Equal(1 + 100 - 9, store.Current.CompactedRevision);
+        Assert.Equal(10 * (1 + ValueBytes), store.Current.StoredBytes);
     }
 
     [Fact]
@@ -90,7 +90,7 @@ public sealed class KvStoreRetentionTests
     public void Trimming_AfterLongPause_DropsMoreButLimited()
     {
         const int Window = KvState.TrimsPerMs * KvState.TrimWindowMs;
-        KvState state = new(new KvLimits { HistoryAgeMs = 1_000, MinHistoryRevisions = 0 }) { Rules = RulesVersion.V2 };
+        KvState state = new(new KvLimits { HistoryAgeMs = 1_000, MinHistoryRevisions = 0 });
         KvStore store = new(state);
         for (int i = 0; i < 3_000; i++)
         {
@@ -99,18 +99,20 @@ public sealed class KvStoreRetentionTests
 
         Assert.Equal(3_000, EventCount(state));
         Apply(store, 2_000, []);
-        Assert.Equal((3_000 - Window - 1, Window + 2), (EventCount(state), store.Current.CompactedRevision));
+
+        // The ten events that created the keys cost almost nothing.
+        Assert.Equal((3_000 - Window - 11, Window + 12), (EventCount(state), store.Current.CompactedRevision));
         Apply(store, 2_000, PutCommand.Encode("x"u8, "v"u8));
-        Assert.Equal(Window + 4, store.Current.CompactedRevision);
+        Assert.Equal(Window + 14, store.Current.CompactedRevision);
         Apply(store, 2_003, []);
-        Assert.Equal(Window + 4 + (3 * KvState.TrimsPerMs) + 1, store.Current.CompactedRevision);
+        Assert.Equal(Window + 14 + (3 * KvState.TrimsPerMs) + 1, store.Current.CompactedRevision);
         Assert.Equal(CompactionBlocker.Entries, store.CompactionBlocker);
     }
 
     [Fact]
     public void Trimming_LargeRevision_IsDroppedWholeAndMadeUpForLater()
     {
-        KvState state = new(KvLimits.Default) { Rules = RulesVersion.V2 };
+        KvState state = new(KvLimits.Default);
         KvStore store = new(state);
         for (int i = 0; i < 50; i++)
         {
@@ -119,17 +121,19 @@ public sealed class KvStoreRetentionTests
 
         Apply(store, 0, DeleteRangeCommand.Encode(KeyRange.From(default)));
         Apply(store, 0, CompactCommand.Encode(52));
-        Assert.Equal((99, 52, 50), (EventCount(state), store.Current.CompactedRevision, state.Totals.Keys));
-        ApplyEmpty(store, 49);
-        Assert.Equal((50, 51, 0), (EventCount(state), state.DroppedRevision, state.OwedTrims));
+
+        // An entry may drop sixteen events that created a key, or one other.
+        Assert.Equal((84, 52, 50), (EventCount(state), store.Current.CompactedRevision, state.Totals.Keys));
+        ApplyEmpty(store, 2);
+        Assert.Equal((52, 49, 0), (EventCount(state), state.DroppedRevision, state.OwedTrims));
         ApplyEmpty(store, 1);
-        Assert.Equal((0, 52, 49), (EventCount(state), state.DroppedRevision, state.OwedTrims));
+        Assert.Equal((0, 52, (50 * 16) - 14), (EventCount(state), state.DroppedRevision, state.OwedTrims));
         Assert.Equal((0, 0), (state.Totals.Keys, store.Current.StoredBytes));
 
         // A put drops two: its own share and the spare one.
         Apply(store, 0, PutCommand.Encode("x"u8, "v"u8));
         Apply(store, 0, CompactCommand.Encode(53));
-        Assert.Equal((1, 46), (EventCount(state), state.OwedTrims));
+        Assert.Equal((1, (47 * 16) - 14), (EventCount(state), state.OwedTrims));
         ApplyEmpty(store, 46);
         Assert.True(store.HasBacklog());
         ApplyEmpty(store, 1);
@@ -152,7 +156,7 @@ public sealed class KvStoreRetentionTests
         store.Publish();
         Assert.Equal(new KvResult(KvStatus.Done, 21, 0, 0, null), result);
         KvView after = store.Current;
-        Assert.Equal((16, 21, 2), (after.CompactedRevision, after.Revision, state.DroppedRevision));
+        Assert.Equal((16, 21, 4), (after.CompactedRevision, after.Revision, state.DroppedRevision));
         Assert.Equal(RevisionAvailability.Compacted, after.ReadabilityOf(15));
         Assert.Equal(RevisionAvailability.Readable, after.ReadabilityOf(16));
         Assert.Equal(RevisionAvailability.Readable, after.ReadabilityOf(21));
@@ -217,6 +221,7 @@ public sealed class KvStoreRetentionTests
     public void Compact_PastOrFutureRevision_ChangesNothing()
     {
         KvStore store = new();
+        Assert.Equal(KvStatus.Done, store.Apply(++_index, 0, CompactCommand.Encode(0)).Status);
         Assert.Equal(KvStatus.AlreadyCompacted, store.Apply(++_index, 0, CompactCommand.Encode(0)).Status);
         Assert.Equal(KvStatus.FutureRevision, store.Apply(++_index, 0, CompactCommand.Encode(2)).Status);
         for (int i = 0; i < 5; i++)
@@ -232,21 +237,6 @@ public sealed class KvStoreRetentionTests
         store.Publish();
         Assert.Equal((5, 6, 4), (store.Current.CompactedRevision, store.Current.Revision, store.Current.StoredBytes));
         Assert.Equal(KvStatus.Done, store.Apply(++_index, 0, CompactCommand.Encode(6)).Status);
-    }
-
-    [Fact]
-    public void Compact_QuotaReached_FreesSpaceForPuts()
-    {
-        KvStore store = Bytes.Store(new KvLimits { QuotaBytes = 100 });
-        for (int i = 0; i < 10; i++)
-        {
-            Apply(store, 0, PutCommand.Encode("a"u8, "123456789"u8));
-        }
-
-        Assert.Equal(KvStatus.QuotaReached, store.Apply(++_index, 0, PutCommand.Encode("a"u8, "123456789"u8)).Status);
-        Assert.Equal(KvStatus.Done, store.Apply(++_index, 0, CompactCommand.Encode(11)).Status);
-        ApplyEmpty(store, 1);
-        Assert.Equal(KvStatus.Done, store.Apply(++_index, 0, PutCommand.Encode("a"u8, "123456789"u8)).Status);
     }
 
     private void ApplyEmpty(KvStore store, int entries)

@@ -2,7 +2,6 @@ using System.Buffers;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Snapshots;
-using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Support;
 
@@ -37,7 +36,7 @@ public sealed class KvStoreSettingsTests
         HashSet<string> hashes = [];
         foreach (KvSetting setting in KvSetting.All)
         {
-            KvStore store = new(new KvState(KvLimits.Default) { Rules = RulesVersion.Latest });
+            KvStore store = new();
             long value = setting.ValueIn(new KvLimits()) == setting.Min ? setting.Max : setting.Min;
             store.Apply(1, 0, SettingsCommand.Encode([new KvSettingChange(setting, value)]));
             store.Publish();
@@ -45,7 +44,7 @@ public sealed class KvStoreSettingsTests
             Assert.True(hashes.Add(store.Current.Hash), setting.Name);
         }
 
-        KvStore untouched = new(new KvState(KvLimits.Default) { Rules = RulesVersion.Latest });
+        KvStore untouched = new();
         untouched.Apply(1, 0, []);
         untouched.Publish();
         Assert.True(hashes.Add(untouched.Current.Hash));
@@ -54,7 +53,6 @@ public sealed class KvStoreSettingsTests
     [Fact]
     public void Snapshot_ChangedSettings_IncludesThem()
     {
-        Apply(new UpgradeRulesCommand(RulesVersion.Latest).Encode().ToArray());
         Change([.. KvSetting.All.Select(setting => (setting.Name, setting.Min))]);
         ArrayBufferWriter<byte> bytes = new();
         _store.Current.WriteSnapshot(bytes);

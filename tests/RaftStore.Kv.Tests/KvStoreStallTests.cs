@@ -34,7 +34,7 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
         Report($"writing {Versions} versions");
         Apply(store, state, 0, CompactCommand.Encode(store.Current.Revision));
         Report("the command");
-        Assert.Equal((1 + Versions, Versions), (store.Current.CompactedRevision, state.Totals.Versions));
+        Assert.Equal((1 + Versions, Versions - 1), (store.Current.CompactedRevision, state.Totals.Versions));
 
         // One put per millisecond, as with 1,000 writes a second.
         long puts = 0;

@@ -94,8 +94,8 @@ public sealed class KvStoreTests
         KvResult delete = holdsThere ? default : Apply(DeleteCommand.Encode("a"u8, condition));
         KvResult put = Apply(PutCommand.Encode("a"u8, "n"u8, condition));
         Assert.Equal(holdsThere ? KvStatus.Done : KvStatus.ConditionFailed, put.Status);
-        Assert.Equal(holdsThere ? null : "61=31 c2 m3 v2 l0", put.Previous is { } held ? Bytes.Describe(held) : null);
-        Assert.Equal(holdsThere ? null : "61=31 c2 m3 v2 l0", delete.Previous is { } shown ? Bytes.Describe(shown) : null);
+        Assert.Equal(holdsThere ? null : "61= c2 m3 v2 l0", put.Previous is { } held ? Bytes.Describe(held) : null);
+        Assert.Equal(holdsThere ? null : "61= c2 m3 v2 l0", delete.Previous is { } shown ? Bytes.Describe(shown) : null);
         Assert.Equal(holdsThere ? "n" : "1", Value("a"));
     }
 
@@ -128,6 +128,7 @@ public sealed class KvStoreTests
     [Fact]
     public void DeleteRange_OneKeyTooMany_ChangesNothing()
     {
+        Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("rangeKeysMax")!, HardLimits.MaxRangeKeys)]));
         for (int i = 0; i <= HardLimits.MaxRangeKeys; i++)
         {
             _store.Apply(++_index, 0, PutCommand.Encode(Bytes.Numbered("k", i), []));
@@ -144,7 +145,7 @@ public sealed class KvStoreTests
     [Fact]
     public void Quota_Reached_AllowsOnlyDeletes()
     {
-        KvStore store = Bytes.Store(new KvLimits { QuotaBytes = 100, HistoryAgeMs = 0, MinHistoryRevisions = 0 });
+        KvStore store = Bytes.Store(new KvLimits { QuotaBytes = 100 + (2 * KvLimits.VersionOverheadBytes), HistoryAgeMs = 0, MinHistoryRevisions = 0 });
         byte[] value = new byte[49];
         Assert.Equal(KvStatus.Done, store.Apply(1, 0, PutCommand.Encode("a"u8, value)).Status);
         Assert.Equal(KvStatus.Done, store.Apply(2, 0, PutCommand.Encode("b"u8, value)).Status);
@@ -154,7 +155,7 @@ public sealed class KvStoreTests
         store.Publish();
         Assert.Equal(50, store.Current.StoredBytes);
         Assert.Equal(KvStatus.Done, store.Apply(6, 0, PutCommand.Encode("c"u8, value)).Status);
-        Assert.Equal(KvStatus.QuotaReached, store.Apply(7, 0, PutCommand.Encode("c"u8, value)).Status);
+        Assert.Equal(KvStatus.QuotaReached, store.Apply(7, 0, PutCommand.Encode("c"u8, [.. value, 0])).Status);
         store.Publish();
         Assert.Equal(100, store.Current.StoredBytes);
     }

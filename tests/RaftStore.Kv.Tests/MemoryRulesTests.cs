@@ -7,7 +7,7 @@ using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
 
-/// <summary>Rules version 3: the quota counts memory, history gives way, and no range is too large.</summary>
+/// <summary>The quota counts memory, history gives way, and no range is too large.</summary>
 public sealed class MemoryRulesTests : IDisposable
 {
     private const int Quota = 4 << 20;
@@ -16,22 +16,13 @@ public sealed class MemoryRulesTests : IDisposable
 
     private readonly KvStore _store = new();
 
-    public MemoryRulesTests() => Step.UpgradeTo(RulesVersion.V3).ApplyTo(_store);
-
     private KvView View => _store.Current;
 
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void Upgrade_ToVersion3_KeepsChangedLimitsAndUnsetsDefaults()
-    {
-        Assert.Equal((KvLimits.None, KvLimits.None, KvLimits.None), (View.Limits.QuotaBytes, View.Limits.HistoryAgeMs, View.Limits.MaxRangeKeys));
-
-        KvLimits own = new() { QuotaBytes = 1 << 30, HistoryAgeMs = 5, MaxRangeKeys = 7 };
-        using KvStore store = Bytes.Store(own);
-        Step.UpgradeTo(RulesVersion.V3).ApplyTo(store);
-        Assert.Equal(own, store.Current.Limits);
-    }
+    public void Limits_OfANewStore_AreUnset()
+        => Assert.Equal((KvLimits.None, KvLimits.None, KvLimits.None), (View.Limits.QuotaBytes, View.Limits.HistoryAgeMs, View.Limits.MaxRangeKeys));
 
     [Fact]
     public void Quota_ConfiguredAndMemoryQuota_IsTheLowerOne()
@@ -243,7 +234,7 @@ public sealed class MemoryRulesTests : IDisposable
     [Fact]
     public void FirstChange_QuotaRisesAfterALargeRevisionWasFreed_NeverMovesBack()
     {
-        KvStore store = new(new Kv.State.KvState(new KvLimits { QuotaBytes = 32 << 20 }) { Rules = RulesVersion.Latest });
+        KvStore store = new(new Kv.State.KvState(new KvLimits { QuotaBytes = 32 << 20 }));
         byte[][] log =
         [
             .. Enumerable.Range(0, 4).Select(i => PutCommand.Encode(Bytes.Numbered("k", i), new byte[1 << 20])),
@@ -259,7 +250,7 @@ public sealed class MemoryRulesTests : IDisposable
     }
 
     [Fact]
-    public void Result_OfRulesVersion1_MayBeLongerThan2GiB()
+    public void Result_LongerThan2GiB_HasItsTrueLength()
     {
         KvResult part = new(KvStatus.Done, 2, 0, 0, new KvItem("k"u8.ToArray(), new byte[HardLimits.MaxValueBytes], 2, 2, 1, 0));
 

@@ -58,7 +58,7 @@ public sealed class DataDirectoryTests
         Member self = new(new NodeId(4), "n2", "127.0.0.1:7502", "") { Instance = 77, AutoPromote = true, Replaces = new NodeId(2) };
         NodeIdentity joined = new(new ClusterId(7), self.Id, self.Name, BootstrapPhase.Formed,
             new Configuration(voters, [], [self], new NodeId(9)))
-        { Instance = 77, BootstrapRulesVersion = 3 };
+        { Instance = 77 };
 
         using (DataDirectory directory = DataDirectory.Open(disk, Root))
         {

@@ -195,7 +195,7 @@ internal sealed class Bootstrapper : IDisposable
 
     private void WriteIdentity(NodeIdentity identity)
     {
-        _directory.WriteIdentity(identity with { BootstrapRulesVersion = (int)Kv.RulesVersion.Latest });
+        _directory.WriteIdentity(identity);
         _state.IdentityWritten(identity);
     }
 

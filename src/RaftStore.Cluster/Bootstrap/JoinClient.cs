@@ -29,7 +29,6 @@ internal sealed class JoinClient : IDisposable
     private readonly ILogger _log;
     private readonly HttpClient _client;
     private readonly CancellationTokenSource _stop = new();
-    private bool _sendsPlacement;
     private volatile string _detail = "asking the cluster to add this node";
 
     /// <summary>Creates the client. It sends nothing yet.</summary>
@@ -41,7 +40,6 @@ internal sealed class JoinClient : IDisposable
         _settings = settings;
         _instance = instance;
         _urls = urls;
-        _sendsPlacement = settings.Zone.Length > 0 || settings.LeaderPriority != 0;
         _log = log;
         SocketsHttpHandler handler = new() { AllowAutoRedirect = false, UseProxy = false };
         if (credentials is not null)
@@ -111,19 +109,6 @@ internal sealed class JoinClient : IDisposable
             string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
                 : problem?.Detail ?? $"it responded with status {(int)response.StatusCode}";
 
-            if (response.StatusCode == HttpStatusCode.BadRequest && _sendsPlacement && !_settings.IsReadReplica)
-            {
-                // Older builds reject the zone and the leader priority, so retry without them. This node will report its zone and leader priority after the
-                // cluster has been upgraded.
-                _sendsPlacement = false;
-                return null;
-            }
-
-            if (_settings.IsReadReplica && reason.StartsWith("The body cannot have", StringComparison.Ordinal))
-            {
-                reason = "its build does not support read replicas. Upgrade all members first";
-            }
-
             // Retry a "member unreachable" error, because this node's address may not be resolvable yet.
             bool mayPass = problem?.Type == ErrorTypes.MemberUnreachable;
             if (!mayPass && response.StatusCode is HttpStatusCode.Conflict or HttpStatusCode.BadRequest or HttpStatusCode.NotFound)
@@ -154,9 +139,10 @@ internal sealed class JoinClient : IDisposable
 
     private ByteArrayContent Body()
     {
+        bool hasPlacement = _settings.Zone.Length > 0 || _settings.LeaderPriority != 0;
         AddMemberRequest member = new(_settings.Name, _settings.PeerAdvertise, _settings.Advertise,
             Instance: _instance.ToString("x16", CultureInfo.InvariantCulture), Rejoin: _settings.Rejoins ? true : null,
-            Zone: _sendsPlacement ? _settings.Zone : null, LeaderPriority: _sendsPlacement ? _settings.LeaderPriority : null,
+            Zone: hasPlacement ? _settings.Zone : null, LeaderPriority: hasPlacement ? _settings.LeaderPriority : null,
             ReadReplica: _settings.IsReadReplica ? true : null);
         ByteArrayContent content = new(JsonSerializer.SerializeToUtf8Bytes(member, ApiJson.Default.AddMemberRequest));
         content.Headers.ContentType = new MediaTypeHeaderValue("application/json");

@@ -10,7 +10,7 @@ namespace RaftStore.Cluster.Hosting;
 /// <summary>Forces garbage collections to keep the process within its memory budget, and notifies the node if memory is still low. A leader that is low on
 /// memory rejects puts.</summary>
 /// <remarks>Rejecting puts is the last resort, because the quota normally keeps the store within the budget. The store can still outgrow the budget if the
-/// cluster's rules version is below 3, or if the cluster's quota is too large for this node's memory.</remarks>
+/// cluster's quota is too large for this node's memory.</remarks>
 internal sealed class MemoryMonitor : IDisposable
 {
     private const int IntervalMs = 50;

@@ -121,11 +121,6 @@ internal static partial class NodeLog
     [LoggerMessage(2360, LogLevel.Warning, "{Warning} (term {Term}, applied index {AppliedIndex})")]
     public static partial void ZoneToleranceLowered(ILogger log, string warning, long term, long appliedIndex);
 
-    [LoggerMessage(2361, LogLevel.Warning,
-        "--zone and --leader-priority have no effect before rules version 5. Upgrade all members, then run kvctl upgrade finalize (term {Term}, applied "
-        + "index {AppliedIndex})")]
-    public static partial void PlacementWaits(ILogger log, long term, long appliedIndex);
-
     [LoggerMessage(2307, LogLevel.Warning,
         "This node was removed from its cluster ({Source}). It stops. You can delete its data directory; its id is never used again")]
     public static partial void RemovedFromCluster(ILogger log, string source);

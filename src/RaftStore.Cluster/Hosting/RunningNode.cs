@@ -167,7 +167,6 @@ internal sealed class RunningNode : IDisposable
                 MaxUnappliedBytes = budget.UnappliedBytes,
             },
             Cluster = identity.Cluster,
-            BootstrapRulesVersion = (Kv.RulesVersion)identity.BootstrapRulesVersion,
             Placement = new Placement(settings.Zone, settings.LeaderPriority),
             Observer = observer,
             SnapshotLogBytes = settings.SnapshotLogBytes,

@@ -13,10 +13,6 @@ internal sealed class StatusLogger
     /// <summary>How often to check again while a message is being held back, in milliseconds.</summary>
     private const int IntervalMs = 100;
 
-    /// <summary>The number of polls to wait before logging that the rules version is too old for zones and leader priorities. A new cluster raises its rules
-    /// version soon after it starts, so an immediate warning would be a false alarm.</summary>
-    private const int UpgradePolls = 50;
-
     private readonly Replica _replica;
     private readonly Func<NodeId, string?> _nameOf;
     private readonly string _name;
@@ -25,8 +21,6 @@ internal sealed class StatusLogger
     private readonly Action<string> _onRemoved;
     private readonly LeaderChangeFilter _leaderChanges;
     private readonly QuotaAlarm _quota;
-    private readonly bool _hasPlacement;
-    private int _pollsWithOldRules;
     private NodeStatus _seen;
     private RulesVersion _rules;
 
@@ -43,9 +37,8 @@ internal sealed class StatusLogger
         _onRemoved = onRemoved;
         _quota = new QuotaAlarm(log, settings.QuotaBytes);
         _seen = replica.Status;
-        _rules = replica.View?.Rules ?? RulesVersion.V1;
+        _rules = replica.View?.Rules ?? RulesVersion.None;
         _name = settings.Name;
-        _hasPlacement = settings.Zone.Length > 0 || settings.LeaderPriority != 0;
         Timeline.Add(new TimelineEvent("started", _seen.Term, _seen.Id, _name));
         _leaderChanges = new LeaderChangeFilter(_seen.Leader, _seen.Term);
         if (_seen.Divergence is { } divergence)
@@ -99,14 +92,9 @@ internal sealed class StatusLogger
                 _rules = view.Rules;
                 NodeLog.RulesRaised(_log, (int)view.Rules, _seen.Term, view.AppliedIndex);
             }
-
-            if (_hasPlacement && _rules < RulesVersion.V5 && !_seen.Leader.IsNone && _pollsWithOldRules < UpgradePolls && ++_pollsWithOldRules == UpgradePolls)
-            {
-                NodeLog.PlacementWaits(_log, _seen.Term, view.AppliedIndex);
-            }
         }
 
-        return _leaderChanges.IsLossPending || (_rules < RulesVersion.V5 && _pollsWithOldRules is > 0 and < UpgradePolls && !_seen.Leader.IsNone);
+        return _leaderChanges.IsLossPending;
     }
 
     private void NoteChanges(NodeStatus before, NodeStatus now)

@@ -25,16 +25,6 @@ internal sealed record FlagDefinition(string Name, string Placeholder, string De
 /// <remarks>An invalid value throws a <see cref="SettingsException"/> that names the value's source and the allowed values. Not thread-safe.</remarks>
 internal sealed class FlagSet
 {
-    /// <summary>Maps former flag names, which still work, to the current names.</summary>
-    public static readonly ImmutableDictionary<string, string> Renamed = new Dictionary<string, string>
-    {
-        ["heartbeat"] = "heartbeat-interval",
-        ["election-timeout-lower"] = "election-timeout-min",
-        ["election-timeout-upper"] = "election-timeout-max",
-        ["kept-log-size"] = "log-retention-size",
-        ["value-limit"] = "max-value-size",
-    }.ToImmutableDictionary();
-
     private readonly Dictionary<string, (string Text, string Source)> _values = [];
     private readonly List<FlagDefinition> _declared = [];
 
@@ -42,7 +32,7 @@ internal sealed class FlagSet
     public static IReadOnlyList<FlagDefinition> All { get; } = new ServerSettings().Flags._declared;
 
     /// <summary>Every name that <see cref="TrySet"/> accepts.</summary>
-    public static IEnumerable<string> Names => All.Select(flag => flag.Name).Concat(Renamed.Keys);
+    public static IEnumerable<string> Names => All.Select(flag => flag.Name);
 
     /// <summary>Sets a flag's value, replacing any earlier value.</summary>
     /// <param name="source">Where the value came from, for messages: the flag, the variable, or the key in the file.</param>
@@ -54,7 +44,7 @@ internal sealed class FlagSet
             return false;
         }
 
-        _values[Renamed.GetValueOrDefault(name, name)] = (text, source);
+        _values[name] = (text, source);
         return true;
     }
 

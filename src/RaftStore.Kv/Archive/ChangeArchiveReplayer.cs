@@ -167,8 +167,7 @@ public sealed class ChangeArchiveReplayer
     {
         KeyLookupResult was = _state.Versions.Find(change.Key.Span);
         VersionMetadata live = was.Live?.Stamp ?? default;
-        bool isRepeated = was.Newest?.ModRevision == change.Revision && _state.Rules < RulesVersion.V3;
-        if (isRepeated || (change.Version == 0 ? !was.IsLive : change.Version != live.Version + 1))
+        if (change.Version == 0 ? !was.IsLive : change.Version != live.Version + 1)
         {
             throw Diverged($"revision {change.Revision} changes a key from version {live.Version} to version {change.Version}");
         }

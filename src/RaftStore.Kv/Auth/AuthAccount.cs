@@ -21,8 +21,6 @@ public sealed record AuthAccount(
     /// <summary>True if the secret is a bcrypt hash, computed by an etcd client.</summary>
     public bool HasBcryptHash => Secret.StartsWith("$2", StringComparison.Ordinal);
 
-    internal override bool NeedsV4 => base.NeedsV4 || !Roles.All(IsPlainName) || HasBcryptHash || Secret == LockedSecret;
-
     internal override AuthRecordKind Kind => IsToken ? AuthRecordKind.Token : AuthRecordKind.User;
 
     internal static AuthAccount? Read(string name, bool isToken, ref AuthCodec source)

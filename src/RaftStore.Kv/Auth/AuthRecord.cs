@@ -7,7 +7,7 @@ public abstract record AuthRecord(string Name)
     /// <summary>The longest name, in UTF-16 code units.</summary>
     public const int MaxNameLength = 1024;
 
-    /// <summary>The longest name before rules version 4; see <see cref="IsPlainName"/>.</summary>
+    /// <summary>The longest name in the HTTP API; see <see cref="IsPlainName"/>.</summary>
     public const int MaxPlainNameLength = 64;
 
     /// <summary>The longest record, in bytes.</summary>
@@ -25,13 +25,10 @@ public abstract record AuthRecord(string Name)
     /// <summary>True if both records have the same kind and name, so that one replaces the other.</summary>
     public bool IsSameAs(AuthRecord other) => Id == other.Id;
 
-    /// <summary>True if this record requires rules version 4, because older builds cannot use it.</summary>
-    internal virtual bool NeedsV4 => !IsPlainName(Name);
-
     /// <summary>True if the text is a valid name: 1 to <see cref="MaxNameLength"/> characters.</summary>
     public static bool IsName(string text) => text.Length is >= 1 and <= MaxNameLength;
 
-    /// <summary>True for a short name of letters, digits, '.', '_' and '-'. Before rules version 4, every name must pass this check.</summary>
+    /// <summary>True for a short name of letters, digits, '.', '_' and '-'. The HTTP API creates only such names.</summary>
     public static bool IsPlainName(string text) =>
         text.Length is >= 1 and <= MaxPlainNameLength && text.All(character => char.IsAsciiLetterOrDigit(character) || character is '.' or '_' or '-');
 

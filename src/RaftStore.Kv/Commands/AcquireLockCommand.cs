@@ -79,7 +79,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
     /// <remarks>If the owner already has a claim, the command resets the TTL of the claim's lease. A new TTL changes when the lease's keys expire, so the
     /// caller also needs permission to renew the lease.</remarks>
     bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => LockClaim.IsAllowed(Name, permissions)
-        && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name, Owner) is not { } own || state.MayControlLease(own.Lease, permissions));
+        && (state is null || state.Locks.Find(Name, Owner) is not { } own || state.MayControlLease(own.Lease, permissions));
 
     KvResult ICommand<AcquireLockCommand>.Apply(ApplyContext entry)
     {

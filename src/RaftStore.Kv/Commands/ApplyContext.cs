@@ -45,7 +45,7 @@ internal sealed class ApplyContext(KvState state)
         state.BeginEntry(index, clusterTimeMs);
         IsOpen = true;
         HasCheckedQuota = false;
-        Inline = state.Rules >= RulesVersion.V3 ? ResultSizeBudget.Default : ResultSizeBudget.Unlimited;
+        Inline = ResultSizeBudget.Default;
         SetCaller(0);
         Result = Unchanged(KvStatus.Done);
     }
@@ -59,10 +59,9 @@ internal sealed class ApplyContext(KvState state)
     }
 
     /// <summary>Builds the result of a command that did not create a revision.</summary>
-    /// <param name="held">The item that failed the condition, if any. Since rules version 3, the result omits the item's value, because a client is never sent
+    /// <param name="held">The item that failed the condition, if any. The result omits the item's value, because a client is never sent
     /// the value when a condition fails.</param>
-    internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) => new(status, state.Revision, 0, 0,
-        state.Rules >= RulesVersion.V3 && held is { } item ? item.AsSpan().WithoutValue().ToItem() : held?.ToItem());
+    internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) => new(status, state.Revision, 0, 0, held?.AsSpan().WithoutValue().ToItem());
 
     /// <summary>Reads a range as it is now, or as it was at the query's revision; see <see cref="ResultSizeBudget.Read"/>.</summary>
     internal KvResult Read(in RangeQuery query)

@@ -3,8 +3,7 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Raises the store's revision and compacts all history, so that revisions from another store cannot be mistaken for this store's revisions. Builds
-/// from before <see cref="RulesVersion.V2"/> cannot read this command.</summary>
+/// <summary>Raises the store's revision and compacts all history, so that revisions from another store cannot be mistaken for this store's own.</summary>
 /// <param name="Revision">From 1 to <see cref="MaxRevision"/>. If the store's revision is already higher, the command keeps that revision and only compacts
 /// history.</param>
 /// <remarks>

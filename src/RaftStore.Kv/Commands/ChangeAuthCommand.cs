@@ -66,9 +66,6 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
     static byte ICommand<ChangeAuthCommand>.Kind => Kind;
 
-    /// <inheritdoc cref="AuthRecord.NeedsV4"/>
-    internal bool NeedsV4 => Puts.Any(record => record.NeedsV4);
-
     private long Revision { get; }
 
     private bool IsEnabled { get; }
@@ -117,7 +114,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
             return entry.Unchanged(KvStatus.ConditionFailed);
         }
 
-        if (entry.State.Rules >= RulesVersion.V4 && entry.State.Auth.Current.IsEnabled && !IsEnabled)
+        if (entry.State.Auth.Current.IsEnabled && !IsEnabled)
         {
             // As in etcd, turning authentication off ends all logins, because anyone can modify any account while authentication is off.
             entry.State.Tables.Get<LoginTable>().Clear();

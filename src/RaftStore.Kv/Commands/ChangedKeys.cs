@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>The keys that a transaction changes. Under the HTTP API and before rules version 4, a transaction must not put a key twice, or both put and delete
+/// <summary>The keys that a transaction changes. In the HTTP API, a transaction must not put a key twice, or both put and delete
 /// it. Deletes may overlap each other. The two branches may change the same key, because only one branch is executed.</summary>
 internal sealed class ChangedKeys(int expectedPuts)
 {

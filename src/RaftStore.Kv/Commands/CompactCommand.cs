@@ -73,8 +73,7 @@ public readonly ref struct CompactCommand : ICommand<CompactCommand>, IKvCommand
             return entry.Unchanged(KvStatus.FutureRevision);
         }
 
-        if (Revision == 0 && state is { CompactedRevision: 0, Rules: >= RulesVersion.V4 }
-            && state.Tables.Get<CompactionTable>() is { IsZeroCompacted: false } table)
+        if (Revision == 0 && state.CompactedRevision == 0 && state.Tables.Get<CompactionTable>() is { IsZeroCompacted: false } table)
         {
             table.IsZeroCompacted = true;
             return entry.Unchanged(KvStatus.Done);

@@ -120,12 +120,6 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
             return entry.Unchanged(KvStatus.Done);
         }
 
-        if (WantsPrevious && state.Rules < RulesVersion.V3
-            && new RangeCursor(state.Versions, new RangeQuery(range), ChangeId.Latest).MeasureResult(HardLimits.MaxResultBytes) > HardLimits.MaxResultBytes)
-        {
-            return entry.Unchanged(KvStatus.RangeTooLarge);
-        }
-
         state.BeginRevision();
         KvResult result = WantsPrevious ? entry.Read(new RangeQuery(range)) : entry.Unchanged(KvStatus.Done);
         entry.ContinueWith(Delete(state, range, count));

@@ -66,12 +66,11 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         state.Results.ForgetUpTo(state.ClusterTimeMs - IdempotentCommand.RememberedMs, MaxWork);
         if (state.Leases.Term == Term)
         {
-            state.SortEvents();
             entry.ContinueWith(Expire(entry, Work));
         }
         else if (state.Leases.Count > 0)
         {
-            state.Leases.ExtendAll(new LeaseExtension(Term, state.ClusterTimeMs, KeepsTimeLeft: state.Rules >= RulesVersion.V4));
+            state.Leases.ExtendAll(new LeaseExtension(Term, state.ClusterTimeMs, KeepsTimeLeft: true));
         }
 
         return entry.Unchanged(KvStatus.Done);

@@ -79,7 +79,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
 
     /// <remarks>Returning a stored result reveals the same data as executing the command, so it needs the same permissions.</remarks>
     bool ICommand<IdempotentCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
-        => permissions.IsAuthenticated && (state is { Rules: < RulesVersion.V2 } || KvCommand.IsAllowed(Inner, permissions));
+        => permissions.IsAuthenticated && KvCommand.IsAllowed(Inner, permissions);
 
     KvResult ICommand<IdempotentCommand>.Apply(ApplyContext entry)
     {
@@ -92,11 +92,11 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
 
         // The stored result must be looked up before the session is checked. If the result has expired, the lookup evicts it and updates the session's
         // SettledUpTo.
-        IdempotencyKey key = new(state.Rules >= RulesVersion.V2 ? state.Account : 0, Key);
+        IdempotencyKey key = new(state.Account, Key);
         IdempotencyRecord? found = state.Results.Find(key, forgottenMs);
         if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)
         {
-            // The client is retrying a write that first ran under rules version 1, which stored all results under account 0.
+            // An upgraded cluster may have inherited this result under account 0. The lookup can evict a result, so it is part of rules version 5.
             found = old;
         }
 
@@ -111,7 +111,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
             return entry.Unchanged(KvStatus.SessionExpired);
         }
 
-        if (state.Results.IsFullFor(key.Account, state.Rules >= RulesVersion.V3 ? state.Limits.EffectiveQuotaBytes : long.MaxValue))
+        if (state.Results.IsFullFor(key.Account, state.Limits.EffectiveQuotaBytes))
         {
             return entry.Unchanged(KvStatus.TooManyKeys);
         }
@@ -145,7 +145,9 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         yield return null;
         if (!MayPassLater(entry.Result.Status))
         {
-            entry.State.Results.Add(new IdempotencyRecord(key, digest, entry.State.AppliedIndex, entry.State.ClusterTimeMs, Shorten(entry)));
+            // Long results would soon fill the idempotency table. A failed condition holds no value, and is kept whole even if its key is long.
+            KvResult kept = entry.Result.Status == KvStatus.ConditionFailed ? entry.Result : entry.Result.LimitTo(MaxResultBytes);
+            entry.State.Results.Add(new IdempotencyRecord(key, digest, entry.State.AppliedIndex, entry.State.ClusterTimeMs, kept));
         }
     }
 
@@ -153,16 +155,6 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     /// same key once the cause is fixed.</summary>
     private static bool MayPassLater(KvStatus status)
         => status is KvStatus.QuotaReached or KvStatus.PrefixQuotaReached or KvStatus.TooManyLeases or KvStatus.Forbidden or KvStatus.Unauthenticated;
-
-    /// <summary>Shortens a result before it is remembered, because long results would soon fill the idempotency table.</summary>
-    private static KvResult Shorten(ApplyContext entry) => entry.Result switch
-    {
-        var result when entry.State.Rules < RulesVersion.V2 => result.EncodedBytes <= MaxResultBytes ? result : entry.Unchanged(KvStatus.ResultForgotten),
-
-        // Drop the value: when a condition fails, the client is told only the key's revision.
-        { Status: KvStatus.ConditionFailed, Previous: { } item } result => result with { Previous = item with { Value = default } },
-        var result => result.LimitTo(MaxResultBytes),
-    };
 
     private static bool TryRead(ReadOnlySpan<byte> bytes, out IdempotentCommand command)
     {

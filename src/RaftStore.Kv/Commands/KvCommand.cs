@@ -20,15 +20,6 @@ public static class KvCommand
         Check(command)
         ?? (CommandRegistry.Find(command)!.IsRequest ? null : FormattableString.Invariant($"command kind {command[0]} cannot come from a client"));
 
-    /// <summary>The minimum rules version for proposing a command. A build that does not support the returned version cannot decode the command or its
-    /// result.</summary>
-    /// <param name="command">An encoded command that has passed <see cref="Check"/> and is not a wrapper command.</param>
-    public static RulesVersion RulesFor(ReadOnlySpan<byte> command) => command[0] == SetQuotaCommand.Kind ? RulesVersion.V5
-        : (CommandLayout.TryRead(command, out TransactionCommand transaction) && transaction.NeedsV4)
-        || (CommandLayout.TryRead(command, out DeleteRangeCommand delete) && Math.Max(delete.Start.Length, delete.End.Length) > HardLimits.MaxKeyBytesBeforeV4)
-        || (CommandLayout.TryRead(command, out ChangeAuthCommand auth) && auth.NeedsV4)
-            ? RulesVersion.V4 : RulesVersion.V1;
-
     /// <summary>Whether a caller may send a command that has passed <see cref="Check"/>. This method skips the checks that depend on the state.</summary>
     public static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions permissions) =>
         CommandRegistry.Find(command)!.IsAllowed(command, permissions, state: null);

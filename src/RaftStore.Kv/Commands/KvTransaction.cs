@@ -42,7 +42,7 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     public int Ranges => compares.Count(compare => compare.Range is not null) + Math.Max(success.Ranges, failure.Ranges);
 
     /// <summary>Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. The HTTP API
-    /// and rules versions before 4 accept only plain transactions.</summary>
+    /// accepts only plain transactions.</summary>
     /// <returns>The error, or null.</returns>
     public string? Check() => TransactionPlan.Read(Encode(), out TransactionPlan plan) ?? plan.CheckPlain();
 

@@ -62,12 +62,7 @@ public readonly record struct LeaseBinding
             return Kind == LeaseBindingKind.Kept && !was.IsLive ? KvStatus.KeyNotFound : KvStatus.Done;
         }
 
-        return state.Leases.Find(Number) switch
-        {
-            null or { IsSingleKey: true } => KvStatus.LeaseNotFound,
-            { KeySet.Count: >= KvLease.MaxKeys } when state.Rules < RulesVersion.V3 => KvStatus.LeaseFull,
-            _ => KvStatus.Done,
-        };
+        return state.Leases.Find(Number) is { IsSingleKey: false } ? KvStatus.Done : KvStatus.LeaseNotFound;
     }
 
     /// <summary>How many leases the put adds to the account: 0 or 1. A new lease is not counted if it replaces one of the account's own single-key

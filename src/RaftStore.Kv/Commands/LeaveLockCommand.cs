@@ -66,7 +66,7 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Rel
         // This command bypasses the client's permissions, so it must not delete keys. If keys are attached to the claim's lease, end the claim but do not
         // revoke the lease.
         KvLease lease = state.Leases.Find(Lease)!;
-        if (state.Rules >= RulesVersion.V2 && lease.KeySet.Count > 0)
+        if (lease.KeySet.Count > 0)
         {
             state.EndLockClaim(Lease);
         }

@@ -15,7 +15,7 @@ namespace RaftStore.Kv.Commands;
 /// 24  i64  the user's number
 /// 32  i64  the revision of the password
 /// 40  i64  when the login ends
-/// 48  i64  the time; from rules version 4 on, 0 only extends a login that still exists
+/// 48  i64  the time; 0 only extends a login that still exists
 /// </code>
 /// </remarks>
 public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICommand<LoginCommand>, IKvCommand
@@ -58,7 +58,7 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
     {
         // A full store still accepts logins, so that an operator can free space. Logins cannot use much space, because their number is limited.
         LoginTable logins = entry.State.Tables.Get<LoginTable>();
-        if (NowMs > 0 || entry.State.Rules < RulesVersion.V4 || logins.Contains(Login.Hash))
+        if (NowMs > 0 || logins.Contains(Login.Hash))
         {
             logins.Add(Login, NowMs);
         }

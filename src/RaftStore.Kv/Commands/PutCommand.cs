@@ -62,7 +62,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <summary>The number of bytes that the put adds to the store.</summary>
     internal int StoredBytes(KeyLookupResult was) => Key.Length + ValueFor(was).Length + (Lease.IsNew ? LeasesView.StoredBytesEach : 0);
 
-    /// <summary>The approximate increase in <see cref="KvState.LiveBytes"/> (rules version 3 and later). A key counts twice if it has a lease, because the
+    /// <summary>The approximate increase in <see cref="KvState.LiveBytes"/>. A key counts twice if it has a lease, because the
     /// lease stores its own copy of the key.</summary>
     internal int GrowthBytes(KeyLookupResult was) => StoredBytes(was) - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
         + (Lease.Kind is LeaseBindingKind.New or LeaseBindingKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0 ? Key.Length : 0);
@@ -184,8 +184,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
     bool ICommand<PutCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
     {
-        bool reveals = WantsPrevious || Condition.Kind != KvConditionKind.None
-            || ((KeepsValue || Lease.Kind == LeaseBindingKind.Kept) && state is { Rules: < RulesVersion.V4 });
+        bool reveals = WantsPrevious || Condition.Kind != KvConditionKind.None;
         return permissions.MayWrite(Key) && (!reveals || permissions.MayRead(Key)) && (state is null || Lease.IsAllowed(permissions, state));
     }
 
@@ -214,7 +213,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(KvStatus.PrefixQuotaReached) with { Quota = exceeded };
         }
 
-        if (!entry.HasCheckedQuota && !state.HasCapacityFor(StoredBytes(was), GrowthBytes(was)))
+        if (!entry.HasCheckedQuota && !state.HasCapacityFor(GrowthBytes(was)))
         {
             return entry.Unchanged(KvStatus.QuotaReached);
         }

@@ -55,7 +55,7 @@ public readonly record struct ReleaseLockCommand(string Name, long Token) : ICom
     }
 
     bool ICommand<ReleaseLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => LockClaim.IsAllowed(Name, permissions)
-        && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name)?.Holder is not { } holder || holder.Token != Token
+        && (state is null || state.Locks.Find(Name)?.Holder is not { } holder || holder.Token != Token
             || state.MayControlLease(holder.Lease, permissions));
 
     KvResult ICommand<ReleaseLockCommand>.Apply(ApplyContext entry)

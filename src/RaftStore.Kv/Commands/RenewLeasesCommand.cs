@@ -55,7 +55,7 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
     }
 
     bool ICommand<RenewLeasesCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
-        => permissions.IsAuthenticated && (state is not { Rules: >= RulesVersion.V2 } || Ids.All(id => state.MayControlLease(id, permissions)));
+        => permissions.IsAuthenticated && (state is null || Ids.All(id => state.MayControlLease(id, permissions)));
 
     KvResult ICommand<RenewLeasesCommand>.Apply(ApplyContext entry)
     {

@@ -13,10 +13,6 @@ internal record struct ResultSizeBudget(long Keys, long Bytes)
     /// sent.</summary>
     internal static readonly ResultSizeBudget Default = new(1000, 64 << 10);
 
-    /// <summary>The unlimited budget, which applies before rules version 3. Rules versions 1 and 2 reject a range that is too large, instead of deferring the
-    /// read.</summary>
-    internal static readonly ResultSizeBudget Unlimited = new(long.MaxValue, long.MaxValue);
-
     /// <summary>Reads a range and charges its cost to the budget. The decision to defer a read depends only on the replicated state.</summary>
     /// <param name="asOf">The present state.</param>
     /// <param name="last">The latest change so far. A deferred read of the current state sees the store as it was right after this change.</param>
@@ -25,13 +21,12 @@ internal record struct ResultSizeBudget(long Keys, long Bytes)
     {
         long revision = last.Revision;
         RangeCursor cursor = new(store, query, asOf);
-        bool isUnlimited = this == Unlimited;
 
         // Assume the worst for a read at an older revision, because its cost is not known in advance.
-        long count = query.Revision == 0 || isUnlimited ? cursor.Count() : long.MaxValue;
+        long count = query.Revision == 0 ? cursor.Count() : long.MaxValue;
         bool isInOrder = query is { Order: RangeSortOrder.Key, Created: (0, 0), Modified: (0, 0), Revision: 0 };
         long keys = isInOrder && query.CountOnly ? 0 : isInOrder && query.Limit > 0 ? Math.Min(count, query.Limit + 1L) : count;
-        if (!isUnlimited && !TryTake(keys, cursor))
+        if (!TryTake(keys, cursor))
         {
             ChangeId then = query.Revision == 0 ? last : ChangeId.EndOf(query.Revision);
             return new KvResult(KvStatus.Done, revision, 0, 0, null) { Deferred = query with { Revision = then.Revision, LastOrdinal = then.Ordinal } };

@@ -45,8 +45,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
     }
 
     bool ICommand<RevokeLeaseCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
-        permissions.IsAuthenticated && (state is null || state.MayControlLease(Id, permissions)
-            || (state.Rules < RulesVersion.V2 && state.Leases.Find(Id)!.IsOwnedBy(state.Account)));
+        permissions.IsAuthenticated && (state is null || state.MayControlLease(Id, permissions));
 
     KvResult ICommand<RevokeLeaseCommand>.Apply(ApplyContext entry)
     {

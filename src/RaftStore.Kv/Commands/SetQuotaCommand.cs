@@ -87,7 +87,7 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
     {
         KvState state = entry.State;
         PrefixQuota? existing = state.Quotas.Find(Prefix.Span);
-        if (existing is null && Limits.HasLimit && state.Quotas.Count >= (state.Rules >= RulesVersion.V5 ? PrefixQuota.MaxCount : 0))
+        if (existing is null && Limits.HasLimit && state.Quotas.Count >= PrefixQuota.MaxCount)
         {
             return entry.Unchanged(KvStatus.TooManyQuotas);
         }

@@ -82,14 +82,6 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
 
     KvResult ICommand<SettingsCommand>.Apply(ApplyContext entry)
     {
-        for (ReadOnlySpan<byte> rest = Changes; !rest.IsEmpty; rest = rest[ChangeBytes..])
-        {
-            if (ReadChange(rest) is var (id, value) && KvSetting.Find(id)!.RulesFor(value) > entry.State.Rules)
-            {
-                return entry.Unchanged(KvStatus.TooLarge);
-            }
-        }
-
         entry.State.Limits = ApplyTo(entry.State.Limits);
         return entry.Unchanged(KvStatus.Done);
     }

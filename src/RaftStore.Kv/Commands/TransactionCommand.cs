@@ -14,9 +14,6 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     private TransactionCommand(TransactionPlan plan) => _plan = plan;
 
-    /// <inheritdoc cref="TransactionPlan.NeedsV4"/>
-    internal bool NeedsV4 => _plan.NeedsV4;
-
     static byte ICommand<TransactionCommand>.Kind => KvTransaction.Kind;
 
     static bool ICommand<TransactionCommand>.MayGrow(ReadOnlySpan<byte> bytes)
@@ -37,13 +34,6 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     KvResult ICommand<TransactionCommand>.Apply(ApplyContext entry)
     {
-        // Rules versions before 4 forbid large transactions and duplicate keys. A transaction that breaks these rules is not malformed, so return an error
-        // instead of stopping the node.
-        if (entry.State.Rules < RulesVersion.V4 && _plan.CheckPlain() is not null)
-        {
-            return entry.Unchanged(KvStatus.RangeTooLarge);
-        }
-
         entry.ContinueWith(CheckAndExecute(_plan, entry));
         return entry.Result;
     }
@@ -84,7 +74,6 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
         }
 
         (entry.HasCheckedQuota, entry.Inline) = (true, cost.Inline);
-        state.SortEvents();
         entry.ContinueWith(Execute(chosen, entry));
         yield return null;
     }

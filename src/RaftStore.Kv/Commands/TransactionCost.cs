@@ -2,7 +2,6 @@ using System.Collections;
 using System.Runtime.CompilerServices;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
-using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
@@ -24,18 +23,8 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
     private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
 
-    /// <summary>True if the result's size must be computed in advance, because reads cannot be deferred (before rules version 3).</summary>
-    private readonly bool _measuresRanges = state is { Rules: < RulesVersion.V3 };
-
-    /// <summary>The keys that the transaction has put so far, each with the size that its item would have in a read's result. Puts are recorded only if the
-    /// size of ranges is limited.</summary>
-    private readonly List<(byte[] Key, long ResultBytes)> _puts = [];
-
-    /// <summary>The ranges of the deletes seen so far.</summary>
-    private readonly List<KeyRange> _deletes = [];
-
-    /// <summary>The target lease of each put that moves its key to another lease.</summary>
-    private readonly List<long> _leased = [];
+    /// <summary>The keys that the transaction has put so far. Puts are recorded only if the size of ranges is limited.</summary>
+    private readonly List<byte[]> _puts = [];
 
     /// <summary>The number of keys in the ranges to compare, delete and return. Single-key operations do not add to this key count.</summary>
     private long _rangeKeys;
@@ -53,11 +42,10 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     internal PrefixQuota? Exceeded { get; private set; }
 
     /// <summary>The budget for the items that range operations return inline in the result. Valid only after <see cref="Check"/>.</summary>
-    internal ResultSizeBudget Inline => _measuresRanges
-        ? ResultSizeBudget.Unlimited
-        : ResultSizeBudget.Default with { Bytes = Math.Min(ResultSizeBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes) };
+    internal ResultSizeBudget Inline
+        => ResultSizeBudget.Default with { Bytes = Math.Min(ResultSizeBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes) };
 
-    private bool CountsKeys => _measuresRanges || limits.MaxRangeKeys != KvLimits.None;
+    private bool CountsKeys => limits.MaxRangeKeys != KvLimits.None;
 
     /// <summary>Chooses the branch and checks it against the limits. The work is done lazily, so the caller can pause at each yield.</summary>
     /// <param name="chosen">A new object in which this method records the chosen branch.</param>
@@ -136,9 +124,9 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             return KvStatus.Done;
         }
 
-        return !state.HasCapacityFor(_putBytes, _growthBytes) ? KvStatus.QuotaReached
+        return !state.HasCapacityFor(_growthBytes) ? KvStatus.QuotaReached
             : !state.Leases.Allow(limits, state.Account, _moreLeases) ? KvStatus.TooManyLeases
-            : !_measuresRanges && _putBytes > Math.Max(MaxPutBytes, limits.EffectiveQuotaBytes / 16) ? KvStatus.RangeTooLarge
+            : _putBytes > Math.Max(MaxPutBytes, limits.EffectiveQuotaBytes / 16) ? KvStatus.RangeTooLarge
             : KvStatus.Done;
     }
 
@@ -173,17 +161,14 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
         if (CommandLayout.TryRead(command, out DeleteCommand delete))
         {
-            _deletes.Add(KeyRange.Only(delete.Key.ToArray()));
             _resultBytes += delete.WantsPrevious ? BytesOf(store.Find(delete.Key).Live) : 0;
             return KvStatus.Done;
         }
 
-        _resultBytes += _measuresRanges ? 0 : command.Length + DeferredBytes;
+        _resultBytes += command.Length + DeferredBytes;
         if (CommandLayout.TryRead(command, out DeleteRangeCommand deleteRange))
         {
-            _deletes.Add(deleteRange.Range);
             _rangeKeys += CountsKeys ? store.Count(deleteRange.Range, asOf) : 0;
-            _resultBytes += _measuresRanges && deleteRange.WantsPrevious ? Measure(new RangeQuery(deleteRange.Range) { Limit = HardLimits.MaxRangeKeys }) : 0;
         }
 
         return CommandLayout.TryRead(command, out ReadRangeCommand read) ? AddRead(read.Query) : KvStatus.Done;
@@ -198,19 +183,10 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         _moreLeases += put.Lease.More(changed.Leases, changed.Account, was);
         if (CountsKeys)
         {
-            _puts.Add((put.Key.ToArray(), KvResult.ItemBytes + put.Key.Length + put.ValueFor(was).Length));
+            _puts.Add(put.Key.ToArray());
         }
 
-        KvStatus status = put.Key.Length > limits.MaxKeyBytes || put.Value.Length > limits.MaxValueBytes ? KvStatus.TooLarge : put.Check(changed, was);
-        if (status != KvStatus.Done || !_measuresRanges || !put.Lease.IsMove(was))
-        {
-            return status;
-        }
-
-        // Several puts may share a lease, so check their total against the lease's key limit.
-        long id = put.Lease.Number;
-        _leased.Add(id);
-        return changed.Leases.Find(id)!.KeySet.Count + _leased.Count(other => other == id) > KvLease.MaxKeys ? KvStatus.LeaseFull : KvStatus.Done;
+        return put.Key.Length > limits.MaxKeyBytes || put.Value.Length > limits.MaxValueBytes ? KvStatus.TooLarge : put.Check(changed, was);
     }
 
     private KvStatus AddRead(in RangeQuery query)
@@ -227,23 +203,10 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
         // A read of the latest revision also sees the transaction's own puts. A query that is not IsSimple scans every key of its range.
         KeyRange range = query.Range;
-        List<(byte[] Key, long ResultBytes)> seen = query.Revision == 0 && !query.CountOnly ? _puts.FindAll(put => range.Contains(put.Key)) : [];
+        int seen = query.Revision == 0 && !query.CountOnly ? _puts.Count(key => range.Contains(key)) : 0;
         long limit = query.CountOnly ? 0 : query.Limit == 0 ? long.MaxValue : query.Limit;
-        long count = seen.Count + store.Count(range, query.Revision == 0 || !_measuresRanges ? asOf : ChangeId.EndOf(query.Revision));
+        long count = seen + store.Count(range, asOf);
         _rangeKeys += query.IsSimple ? Math.Min(limit, count) : count;
-        if (_measuresRanges)
-        {
-            // Compute an upper bound on the result's size, by adding the transaction's own puts to the range's unchanged keys. Under rules version 1, the size
-            // estimate also includes the old versions of changed keys, and ignores KeysOnly.
-            bool isV1 = state!.Rules < RulesVersion.V2;
-            RangeSet? changed = !isV1 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
-            _resultBytes += seen.Sum(put => put.ResultBytes)
-                + (_rangeKeys > limits.MaxRangeKeys ? 0 : Measure(isV1 && query.IsSimple ? query with { KeysOnly = false } : query, changed));
-        }
-
         return KvStatus.Done;
     }
-
-    private long Measure(in RangeQuery query, RangeSet? except = null)
-        => new RangeCursor(store, query, asOf) { Except = except }.MeasureResult(HardLimits.MaxResultBytes);
 }

@@ -27,15 +27,7 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
     /// <summary>The number of comparisons and operations in all branches.</summary>
     internal int Total => Compares.Length + Operations.Sum(operation => 1 + (operation.Nested?.Total ?? 0));
 
-    /// <summary>True if this transaction requires rules version 4, because older builds cannot read the transaction or its result.</summary>
-    internal bool NeedsV4 => CheckPlain() is not null || HasLongBounds;
-
     private IEnumerable<PlannedOperation> Operations => Success.Concat(Failure);
-
-    private bool HasLongBounds => HasOperation(operation => operation.Nested?.HasLongBounds
-        ?? (CommandLayout.TryRead(operation.Command.Span, out ReadRangeCommand read)
-            ? Math.Max(read.Query.Range.Start.Length, (read.Query.Range.End?.Length ?? 0) - 1) > HardLimits.MaxKeyBytesBeforeV4
-            : KvCommand.RulesFor(operation.Command.Span) == RulesVersion.V4));
 
     /// <inheritdoc cref="KvTransaction.Check"/>
     internal string? CheckPlain() => Total > HardLimits.MaxPlainOperations

@@ -5,4 +5,7 @@ public sealed class UnknownCommandException(string message) : Exception(message)
 {
     /// <summary>True if the entry raises the rules version beyond what this build supports.</summary>
     public bool IsRulesUpgrade { get; init; }
+
+    /// <summary>True if the entry was written under rules that are older than <see cref="RulesVersion.Oldest"/>.</summary>
+    public bool IsTooOld { get; init; }
 }

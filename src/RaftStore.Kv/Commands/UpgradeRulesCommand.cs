@@ -3,8 +3,9 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Raises the <see cref="RulesVersion"/> for all later entries. Propose this command only after every member supports the new version.</summary>
-/// <param name="Version">Above <see cref="RulesVersion.V1"/>. The command has no effect unless the requested version is above the active version.</param>
+/// <summary>Raises the <see cref="RulesVersion"/> for all later entries. Every log begins with this command. Propose it again only after every
+/// member supports the new version.</summary>
+/// <param name="Version">The command has no effect unless the requested version is above the active version.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 20, format 1, flags 0, 0
@@ -38,9 +39,9 @@ public readonly record struct UpgradeRulesCommand(RulesVersion Version) : IComma
         }
 
         long version = CommandLayout.NumberAt(bytes, 0);
-        if (version is <= (long)RulesVersion.V1 or > (long)RulesVersion.Latest)
+        if (version is <= (long)RulesVersion.None or > (long)RulesVersion.Latest)
         {
-            return FormattableString.Invariant($"the cluster uses rules version {version}, but this build supports only 1 to {RulesVersion.Latest:D}");
+            return FormattableString.Invariant($"the cluster uses rules version {version}, but this build supports none above {RulesVersion.Latest:D}");
         }
 
         command = new UpgradeRulesCommand((RulesVersion)version);
@@ -51,11 +52,7 @@ public readonly record struct UpgradeRulesCommand(RulesVersion Version) : IComma
 
     KvResult ICommand<UpgradeRulesCommand>.Apply(ApplyContext entry)
     {
-        for (KvState state = entry.State; state.Rules < Version;)
-        {
-            state.Limits = state.Limits.Upgrade(++state.Rules);
-        }
-
+        entry.State.Rules = Version > entry.State.Rules ? Version : entry.State.Rules;
         return entry.Unchanged(KvStatus.Done);
     }
 }

@@ -29,9 +29,6 @@ public sealed class RangeCursor
     /// <summary>True if <see cref="RangeQuery.Limit"/> left out items. This flag is valid only after the last item has been read.</summary>
     public bool More { get; private set; }
 
-    /// <summary>The key ranges that the cursor skips; null to skip nothing.</summary>
-    internal RangeSet? Except { get; init; }
-
     private bool IsSorted => Query.Order != RangeSortOrder.Key && !Query.CountOnly;
 
     private int Limit => Query.Limit == 0 ? int.MaxValue : Query.Limit;
@@ -141,7 +138,7 @@ public sealed class RangeCursor
     }
 
     private bool Matches(in KvItemSpan item)
-        => Query.Created.Allow(item.CreateRevision) && Query.Modified.Allow(item.ModRevision) && Except?.Contains(item.Key) != true;
+        => Query.Created.Allow(item.CreateRevision) && Query.Modified.Allow(item.ModRevision);
 
     private bool Offer(in KvItemSpan item, ItemVisitor visitor)
     {

@@ -29,9 +29,6 @@ internal sealed class VersionStore : IDisposable
 
     private readonly Arena _arena;
 
-    // The position of the first event that EndUnsorted will have to sort.
-    private long _unsortedFrom = long.MaxValue;
-
     /// <param name="segmentBytes">Tests choose small segments, so that records move often.</param>
     internal VersionStore(int segmentBytes = Arena.DefaultSegmentBytes)
     {
@@ -154,10 +151,6 @@ internal sealed class VersionStore : IDisposable
             {
                 position = -1;
             }
-            else if (_unsortedFrom < position)
-            {
-                count -= CountCreated(range, ref position, Math.Max(first, _unsortedFrom));
-            }
         }
 
         while (position > first)
@@ -187,30 +180,6 @@ internal sealed class VersionStore : IDisposable
         }
     }
 
-    /// <summary>From this call on, events may be appended in any key order. <c>EndUnsorted</c> later sorts the appended events by key.</summary>
-    internal void BeginUnsorted() => _unsortedFrom = Math.Min(_unsortedFrom, Events.End);
-
-    /// <summary>Sorts the events that were appended since <see cref="BeginUnsorted"/>. Does nothing if <see cref="BeginUnsorted"/> was not called.</summary>
-    internal void EndUnsorted()
-    {
-        if (_unsortedFrom < Events.End - 1)
-        {
-            long[] events = new long[Events.End - _unsortedFrom];
-            for (int i = 0; i < events.Length; i++)
-            {
-                events[i] = Events[_unsortedFrom + i];
-            }
-
-            Array.Sort(events, (left, right) => KeyVersion.KeyAt(_arena, left).SequenceCompareTo(KeyVersion.KeyAt(_arena, right)));
-            for (int i = 0; i < events.Length; i++)
-            {
-                Events[_unsortedFrom + i] = events[i];
-            }
-        }
-
-        _unsortedFrom = long.MaxValue;
-    }
-
     /// <summary>Finishes loading a snapshot. The loader appended the events in key order, so this method sorts them by revision.</summary>
     /// <param name="droppedRevision">History begins after this revision.</param>
     internal void EndLoading(long droppedRevision)
@@ -221,8 +190,8 @@ internal sealed class VersionStore : IDisposable
             return;
         }
 
-        // Pack revision, order and address into one number, so that sorting dereferences no pointers. Before rules version 3 every ordinal is 0, so the events
-        // of one revision stay in key order.
+        // Pack revision, order and address into one number, so that sorting dereferences no pointers. Events with ordinal 0 stay in key order: in the history
+        // that an upgraded cluster inherited from before rules version 3, every ordinal is 0.
         using NativeSegment scratch = new((int)(Events.End * 2 * sizeof(long)));
         Span<UInt128> events = MemoryMarshal.Cast<byte, UInt128>(scratch.Bytes);
         for (int i = 0; i < events.Length; i++)

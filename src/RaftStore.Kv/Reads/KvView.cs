@@ -57,7 +57,7 @@ public sealed class KvView
     /// <summary>The bytes that count towards the quota: current and old keys and values, leases, locks and remembered results.</summary>
     public long UsedBytes { get; }
 
-    /// <summary>The part of <see cref="UsedBytes"/> that compaction cannot free. Since rules version 3, this value is <see cref="UsedBytes"/> minus the size of
+    /// <summary>The part of <see cref="UsedBytes"/> that compaction cannot free. This value is <see cref="UsedBytes"/> minus the size of
     /// history.</summary>
     public long LiveBytes { get; }
 

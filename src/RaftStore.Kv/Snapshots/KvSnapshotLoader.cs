@@ -169,7 +169,7 @@ public sealed class KvSnapshotLoader
     private void TakeHeader()
     {
         _header = SnapshotFormat.ReadHeader(_numbers, out _tablesLeft, out _hash);
-        _state = new KvState(KvLimits.Default);
+        _state = new KvState(KvLimits.Default) { Rules = RulesVersion.None };
         _keysLeft = _header.EntryCount;
         ExpectTableOrKey();
     }
@@ -303,6 +303,12 @@ public sealed class KvSnapshotLoader
         if (!_state!.Tables.Freeze().Equals(_header!.Tables))
         {
             throw Invalid($"The snapshot's tables do not match the hash that it records.");
+        }
+
+        // A snapshot from before a log's first command has no rules yet. Its tables are untouched, while those of rules version 1 hold other defaults.
+        if (_state.Rules < RulesVersion.Oldest && !_header.Tables.Equals(new StateTableSet().Freeze()))
+        {
+            throw new FormatException(RulesVersionTable.TooOld);
         }
 
         ExpectKeyOrEnd();

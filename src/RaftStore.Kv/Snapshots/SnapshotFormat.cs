@@ -48,7 +48,7 @@ namespace RaftStore.Kv.Snapshots;
 ///  24  i64  lease
 ///  32  i64  cluster time of the entry that made it, ms
 ///  40  u32  bytes of the value
-///  44  i32  ordinal: the number of earlier changes in the same revision; 0 before rules version 3
+///  44  i32  ordinal: the number of earlier changes in the same revision
 ///  48  the value
 /// </code>
 /// The snapshot ends with the last key. A snapshot does not contain the event log. The loader rebuilds the event log from the versions that are newer than the

@@ -16,7 +16,7 @@ namespace RaftStore.Kv.State;
 /// is the number of events that the entry created, plus <see cref="SpareTrims"/>. The budget grows by <see cref="TrimsPerMs"/> events for each millisecond of
 /// cluster time since the previous entry. The budget spreads a large compaction over many entries, and so leaves most of the apply thread's time for writes.
 /// The events of one revision are always dropped by the same log entry. If one log entry drops more events than its budget allows, the excess is deducted from
-/// later entries' budgets. Since rules version 3, a log entry also drops old history if its writes need the space.</para>
+/// later entries' budgets. A log entry also drops old history if its writes need the space.</para>
 /// </remarks>
 #pragma warning disable CA1001 // KvStore disposes of the versions, once their readers have ended.
 internal sealed class KvState
@@ -34,7 +34,7 @@ internal sealed class KvState
     /// entry drops only about a thousand extra events, which takes a few milliseconds.</summary>
     internal const int TrimWindowMs = 32;
 
-    /// <summary>The cost of dropping one event from history, in budget units (since rules version 3). Dropping a key's creation event is cheaper (1 unit),
+    /// <summary>The cost of dropping one event from history, in budget units. Dropping a key's creation event is cheaper (1 unit),
     /// because there is no previous version to free.</summary>
     private const int PartsPerTrim = 16;
 
@@ -75,6 +75,7 @@ internal sealed class KvState
         Auth = Tables.Get<AuthTable>();
         Quotas = Tables.Get<QuotaTable>();
         _settings.Limits = limits;
+        _rules.Version = RulesVersion.Latest;
     }
 
     internal VersionStore Versions { get; }
@@ -139,14 +140,14 @@ internal sealed class KvState
     internal ref readonly VersionTotals Totals => ref _totals;
 
     /// <summary>The size of old versions and tombstones, which <see cref="KvLimits.MaxHistoryBytes"/> limits.</summary>
-    internal long HistoryBytes => IsV3 ? _totals.HistoryCost : _totals.HistoryCostBeforeV3;
+    internal long HistoryBytes => _totals.HistoryCost;
 
     /// <summary>The bytes charged to the quota: keys, values, history and tables.</summary>
-    internal long UsedBytes => LiveBytes + (IsV3 ? HistoryBytes : 0);
+    internal long UsedBytes => LiveBytes + HistoryBytes;
 
-    /// <summary>The part of <see cref="UsedBytes"/> that the store cannot free when a put needs space. Since rules version 3, history is not counted as live
+    /// <summary>The part of <see cref="UsedBytes"/> that the store cannot free when a put needs space. History is not counted as live
     /// bytes, because the store can drop history to make room.</summary>
-    internal long LiveBytes => Tables.StoredBytes + (IsV3 ? _totals.LiveCost + Leases.ExtraBytes + Results.ExtraBytes : _totals.StoredBytes);
+    internal long LiveBytes => Tables.StoredBytes + _totals.LiveCost + Leases.ExtraBytes + Results.ExtraBytes;
 
     /// <inheritdoc cref="Reads.KvView.IsFull"/>
     internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _freeBytesAtRefusal;
@@ -167,28 +168,22 @@ internal sealed class KvState
     /// empty.</summary>
     internal long HistoryAgeLeftMs => OldestEvent is { } oldest ? Math.Max(0, oldest.Stamp.ClusterTimeMs + Limits.HistoryAgeMs - ClusterTimeMs) : 0;
 
-    private bool IsV3 => Rules >= RulesVersion.V3;
-
-    private int TrimCost => IsV3 ? PartsPerTrim : 1;
-
     private KeyVersion? OldestEvent => _oldestEvent < Versions.Events.End ? Versions.EventAt(_oldestEvent) : null;
 
     /// <summary>True if history exceeds its share of the quota, or if history and live data together exceed the quota.</summary>
     private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes);
 
     /// <summary>True if the quota allows a write.</summary>
-    /// <param name="bytes">The size of the data to be written, in bytes.</param>
-    /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>; defaults to <c>bytes</c>. Rules versions 1 and 2 ignore this argument,
-    /// and check <c>bytes</c> against the quota.</param>
-    internal bool HasCapacityFor(long bytes, long? growthBytes = null)
+    /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>.</param>
+    internal bool HasCapacityFor(long growthBytes)
     {
-        if (Limits.IsReadOnly || (IsV3 && growthBytes <= 0))
+        if (Limits.IsReadOnly || growthBytes <= 0)
         {
             return !Limits.IsReadOnly;
         }
 
         long freeBytes = Limits.EffectiveQuotaBytes - LiveBytes;
-        _freeBytesAtRefusal = (IsV3 ? growthBytes ?? bytes : bytes) <= freeBytes ? null : freeBytes;
+        _freeBytesAtRefusal = growthBytes <= freeBytes ? null : freeBytes;
         return _freeBytesAtRefusal is null;
     }
 
@@ -215,7 +210,7 @@ internal sealed class KvState
         _hasRevision = false;
         _changes = 0;
         _usedBytesBefore = UsedBytes;
-        _share = ((SpareTrims + (TrimsPerMs * Math.Min(elapsedMs, TrimWindowMs))) * TrimCost) - OwedTrims;
+        _share = ((SpareTrims + (TrimsPerMs * Math.Min(elapsedMs, TrimWindowMs))) * PartsPerTrim) - OwedTrims;
         Steps++;
     }
 
@@ -224,16 +219,6 @@ internal sealed class KvState
     {
         Revision += _hasRevision ? 0 : 1;
         _hasRevision = true;
-    }
-
-    /// <summary>Call this method if the current entry might write its keys out of key order. Before rules version 3, the events of a revision must be in key
-    /// order, so they are sorted when the entry ends.</summary>
-    internal void SortEvents()
-    {
-        if (!IsV3)
-        {
-            Versions.BeginUnsorted();
-        }
     }
 
     /// <summary>Sets the value of a key in the current revision.</summary>
@@ -281,11 +266,9 @@ internal sealed class KvState
     /// <returns>True if the entry is finished; false if more history must be dropped first.</returns>
     internal bool TryEndEntry(int maxEvents)
     {
-        Versions.EndUnsorted();
-
         // Once one event of a revision is dropped, drop the rest too, even if that exceeds the log entry's budget.
         while (OldestEvent is { } oldest
-            && (oldest.ModRevision == DroppedRevision || (_share > 0 && MayDrop(oldest)) || (IsV3 && IsHistoryTooLarge && UsedBytes > _usedBytesBefore)))
+            && (oldest.ModRevision == DroppedRevision || (_share > 0 && MayDrop(oldest)) || (IsHistoryTooLarge && UsedBytes > _usedBytesBefore)))
         {
             if (maxEvents-- == 0)
             {
@@ -302,13 +285,13 @@ internal sealed class KvState
             CompactedRevision = Math.Max(CompactedRevision, DroppedRevision);
             _oldestEvent++;
             DropSuperseded(oldest);
-            _share -= oldest.Version == 1 ? 1 : TrimCost;
+            _share -= oldest.Version == 1 ? 1 : PartsPerTrim;
             Steps++;
         }
 
         // If this entry dropped more events than its budget allows, later entries drop fewer to make up for it. Cap the amount carried over, so that dropping
         // one large revision does not stall compaction for long.
-        OwedTrims = Math.Clamp(-_share, 0, IsV3 ? 1000L * TrimsPerMs * PartsPerTrim : long.MaxValue);
+        OwedTrims = Math.Clamp(-_share, 0, 1000L * TrimsPerMs * PartsPerTrim);
         return true;
     }
 
@@ -348,7 +331,7 @@ internal sealed class KvState
 
     private KeyVersion Write(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long createRevision, long number, long lease)
     {
-        KeyVersion version = Versions.Append(was, key, value, new VersionMetadata(createRevision, Revision, number, lease, ClusterTimeMs, IsV3 ? _changes : 0));
+        KeyVersion version = Versions.Append(was, key, value, new VersionMetadata(createRevision, Revision, number, lease, ClusterTimeMs, _changes));
         int replacedBytes = was.Live?.StoredBytes ?? 0;
         _totals.Add(version.AsSpan(), replacedBytes);
         if (Quotas.Count > 0)
@@ -359,7 +342,7 @@ internal sealed class KvState
         // Count the key as new if its tombstone was already dropped from history, even if that tombstone is still in memory.
         _totals.Keys += was.IsLive || was.Newest?.ModRevision > DroppedRevision ? 0 : 1;
         _changes++;
-        _share += TrimCost;
+        _share += PartsPerTrim;
         Steps++;
         return version;
     }
@@ -367,9 +350,8 @@ internal sealed class KvState
     /// <summary>True if the oldest revision may be dropped: it is compacted or too old, or history is too large.</summary>
     private bool MayDrop(in KeyVersion oldest) =>
         oldest.ModRevision <= CompactedRevision
-        || (IsV3 && IsHistoryTooLarge)
-        || (Revision - oldest.ModRevision >= Limits.MinHistoryRevisions
-            && (ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs || HistoryBytes > Limits.MaxHistoryBytes));
+        || IsHistoryTooLarge
+        || (Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs);
 
     // When an event is dropped from history, removes the version that the event replaced.
     private void DropSuperseded(in KeyVersion version)

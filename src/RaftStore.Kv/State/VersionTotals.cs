@@ -25,16 +25,12 @@ internal record struct VersionTotals
 
     internal readonly long Versions => LiveKeys + _superseded + _tombstones;
 
-    /// <summary>The bytes charged to the quota for live versions (rules version 3 and later).</summary>
+    /// <summary>The bytes charged to the quota for live versions.</summary>
     internal readonly long LiveCost => _liveBytes + (LiveKeys * KvLimits.VersionOverheadBytes);
 
-    /// <summary>The bytes charged to the quota for non-live versions since rules version 3. The keys of tombstones are not counted, because they take no extra
-    /// memory.</summary>
+    /// <summary>The bytes charged to the quota for non-live versions. The keys of tombstones are not counted, because they take no extra memory.</summary>
     internal readonly long HistoryCost
         => StoredBytes - _liveBytes - _tombstoneKeyBytes + (_superseded * KvLimits.VersionOverheadBytes) + (_tombstones * KvLimits.TombstoneBytes);
-
-    /// <summary>The equivalent of <see cref="HistoryCost"/> for rules versions before 3.</summary>
-    internal readonly long HistoryCostBeforeV3 => StoredBytes - _liveBytes + ((_superseded + _tombstones) * KvLimits.VersionOverheadBytesBeforeV3);
 
     /// <summary>Adds a new version of a key to the totals.</summary>
     /// <param name="replacedBytes">The size of the key and value in the version that is replaced; 0 if the key did not exist.</param>
@@ -74,7 +70,7 @@ internal record struct VersionTotals
     }
 
     /// <summary>Hashes a version's replicated data. The hash input packs the key length and the ordinal (the change's position within its revision) into one
-    /// integer. A version with ordinal 0 therefore has the same hash as in older builds, which had no ordinals.</summary>
+    /// integer.</summary>
     private static UInt128 Hash(in KvItemSpan version)
     {
         VersionMetadata stamp = version.Stamp;

@@ -3,6 +3,7 @@ using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Store;
 
@@ -32,7 +33,7 @@ public sealed class KvStore : IDisposable
 
     private readonly ApplyContext _entry;
 
-    /// <summary>An empty store at revision 1 and index 0.</summary>
+    /// <summary>An empty store at revision 1 and index 0, with the newest rules. A node starts with <see cref="ForNewLog"/> instead.</summary>
     public KvStore()
         : this(new KvState(KvLimits.Default))
     {
@@ -109,6 +110,24 @@ public sealed class KvStore : IDisposable
     /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
     public static KvStore FromSnapshot(KvSnapshotLoader loader) => new(loader.Complete());
 
+    /// <summary>Creates an empty store that takes its rules from the first command of a log.</summary>
+    public static KvStore ForNewLog() => new(new KvState(KvLimits.Default) { Rules = RulesVersion.None });
+
+    /// <summary>Checks that this build can apply the command next. Apply thread only.</summary>
+    /// <exception cref="UnknownCommandException">The command is too new or too old for this build.</exception>
+    public void CheckSupported(ReadOnlySpan<byte> command)
+    {
+        if (KvCommand.Check(command) is { } error)
+        {
+            throw new UnknownCommandException(error) { IsRulesUpgrade = CommandRegistry.Find(command) is CommandKind<UpgradeRulesCommand> };
+        }
+
+        if (_state.Rules == RulesVersion.None && !(CommandLayout.TryRead(command, out UpgradeRulesCommand first) && first.Version >= RulesVersion.Oldest))
+        {
+            throw new UnknownCommandException(RulesVersionTable.TooOld) { IsTooOld = true };
+        }
+    }
+
     /// <summary>Reclaims memory and applies a whole entry, however long that takes. See <see cref="Begin"/>.</summary>
     /// <returns>The result for the proposer.</returns>
     public KvResult Apply(long index, long clusterTimeMs, ReadOnlySpan<byte> command)
@@ -132,14 +151,14 @@ public sealed class KvStore : IDisposable
     /// <param name="clusterTimeMs">Cluster time of the entry's batch; never less than the previous entry's.</param>
     /// <param name="command">A command encoded by one of the command types, or empty. If the command cannot be decoded, a newer build must have written it, and
     /// this node must stop.</param>
-    /// <exception cref="UnknownCommandException">The command is of a kind or format that this build does not know; the store is unchanged.</exception>
+    /// <exception cref="UnknownCommandException">See <see cref="CheckSupported"/>; the store is unchanged.</exception>
     /// <exception cref="KvInvariantException">The index or the time is out of sequence, or another invariant is violated.</exception>
     public void Begin(long index, long clusterTimeMs, ReadOnlySpan<byte> command)
     {
         KvInvariant.Check(!_entry.IsOpen, "an entry began before the previous one had ended");
-        if (!command.IsEmpty && KvCommand.Check(command) is { } error)
+        if (!command.IsEmpty)
         {
-            throw new UnknownCommandException(error) { IsRulesUpgrade = CommandRegistry.Find(command) is CommandKind<UpgradeRulesCommand> };
+            CheckSupported(command);
         }
 
         using StoreLock.LockScope scope = _state.Versions.Lock.Write();

@@ -35,13 +35,13 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     /// <inheritdoc/>
     internal override long StoredBytes => _storedBytes;
 
-    /// <summary>The memory of the results' objects, which counts towards the quota since rules version 3.</summary>
+    /// <summary>The memory of the results' objects, which counts towards the quota.</summary>
     internal long ExtraBytes => _results.Count * ObjectBytes;
 
     /// <summary>True if the table accepts no more keys from this account. Anonymous callers (account 0) may fill the whole table.</summary>
     /// <param name="quotaBytes">The store's quota. The stored results may use 1/16 of the quota or 1 MiB, whichever is more. The memory overhead of the
     /// results' objects is limited separately, to the same amount.</param>
-    internal bool IsFullFor(long account, long quotaBytes = long.MaxValue)
+    internal bool IsFullFor(long account, long quotaBytes)
     {
         long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, MaxBytes);
         long maxCount = Math.Min(Math.Max(quotaBytes / 16, 1 << 20) / ObjectBytes, MaxCount);
@@ -151,7 +151,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
 }
 
 /// <summary>An idempotency key, and the account that it belongs to.</summary>
-/// <param name="Account">The account's number; 0 for anonymous callers. Under rules version 1, all idempotency keys belong to account 0.</param>
+/// <param name="Account">The account's number; 0 for anonymous callers.</param>
 /// <param name="Text">The key as the client sent it; it has no spaces.</param>
 internal readonly record struct IdempotencyKey(long Account, string Text) : IComparable<IdempotencyKey>
 {

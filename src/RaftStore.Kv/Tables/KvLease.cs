@@ -17,9 +17,6 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>The longest time to live, in milliseconds, as in etcd: 285 years.</summary>
     public const long MaxTtlMs = 9_000_000_000_000;
 
-    /// <summary>Maximum number of keys of one lease before rules version 3.</summary>
-    public const int MaxKeys = HardLimits.MaxRangeKeys;
-
     /// <summary>The attached keys, in byte order.</summary>
     public IReadOnlyCollection<byte[]> Keys => KeySet;
 
@@ -59,5 +56,5 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
         return KeySet.Count == 0 || permissions.IsUnrestricted || permissions.MayWrite(KeySet.Bounds) || KeySet.All(key => permissions.MayWrite(key));
     }
 
-    internal bool IsOwnedBy(long account) => Owner != 0 && Owner == account;
+    private bool IsOwnedBy(long account) => Owner != 0 && Owner == account;
 }

@@ -24,7 +24,7 @@ internal sealed class LeaseTable : StateTable
     /// <inheritdoc/>
     internal override long StoredBytes => _leases.Count * LeasesView.StoredBytesEach;
 
-    /// <summary>The extra bytes that count towards the quota since rules version 3: the leases' copies of their keys, plus an overhead per lease.</summary>
+    /// <summary>The extra bytes that count towards the quota: the leases' copies of their keys, plus an overhead per lease.</summary>
     internal long ExtraBytes => _keyBytes + (_leases.Count * 128L);
 
     internal int Count => _leases.Count;
@@ -218,7 +218,8 @@ internal sealed class LeaseTable : StateTable
 }
 
 /// <summary>Records when a new leader extended all leases.</summary>
-/// <param name="KeepsTimeLeft">True if leases keep their remaining TTL (since rules version 4). False if every lease is reset to its full TTL.</param>
+/// <param name="KeepsTimeLeft">True if leases keep their remaining TTL. Every new extension does. A snapshot of an upgraded cluster may still hold an
+/// extension from before rules version 4, which reset every lease to its full TTL.</param>
 internal readonly record struct LeaseExtension(long Term, long RenewedMs, bool KeepsTimeLeft = false)
 {
     /// <summary>The grace period for lease holders to reconnect, in milliseconds. A lease's grace period is never longer than its TTL.</summary>

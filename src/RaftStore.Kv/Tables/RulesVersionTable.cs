@@ -3,7 +3,11 @@ namespace RaftStore.Kv.Tables;
 /// <summary>Stores the active <see cref="RulesVersion"/>.</summary>
 internal sealed class RulesVersionTable : StateTable
 {
-    private RulesVersionView _view = new(RulesVersion.V1);
+    /// <summary>Why a log or a snapshot from before <see cref="RulesVersion.Oldest"/> is refused, and what to do.</summary>
+    internal const string TooOld = "The data was written under a rules version below 5, which this build does not support. To upgrade it, run the build of "
+        + "commit 63842dad on it, run kvctl upgrade finalize, take a snapshot (kvctl snapshot save), and restore that with this build. See docs/upgrades.md.";
+
+    private RulesVersionView _view = new(RulesVersion.None);
 
     internal RulesVersion Version
     {
@@ -18,20 +22,19 @@ internal sealed class RulesVersionTable : StateTable
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
-        if (record.Length != sizeof(int) || Version != RulesVersion.V1)
+        if (record.Length != sizeof(int) || Version != RulesVersion.None)
         {
             return false;
         }
 
         Version = (RulesVersion)BinaryPrimitives.ReadInt32LittleEndian(record);
         return Version <= RulesVersion.Latest
-            ? Version > RulesVersion.V1
+            ? Version > RulesVersion.None
             : throw new FormatException(FormattableString.Invariant($"The snapshot needs rules version {Version:D}. Use a newer version of RaftStore."));
     }
 }
 
-/// <summary>Holds one record: the version as an i32. The table is empty under rules version 1, so that the state hash matches that of builds without this
-/// table.</summary>
+/// <summary>Holds one record: the version as an i32. The table is empty until the log has named its rules.</summary>
 internal sealed class RulesVersionView(RulesVersion version) : TableView
 {
     internal RulesVersion Version => version;
@@ -40,7 +43,7 @@ internal sealed class RulesVersionView(RulesVersion version) : TableView
 
     internal override UInt128 Hash => (uint)version;
 
-    internal override long Count => version == RulesVersion.V1 ? 0 : 1;
+    internal override long Count => version == RulesVersion.None ? 0 : 1;
 
     internal override IEnumerable<ReadOnlyMemory<byte>> Records()
     {

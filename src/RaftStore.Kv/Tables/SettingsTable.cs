@@ -58,8 +58,8 @@ public sealed class SettingsView : TableView
 {
     internal const int RecordBytes = 12;
 
-    /// <summary>The highest id of the settings that are always stored. Settings with higher ids were added in later builds, and are stored only if they differ
-    /// from their defaults. Omitting the newer settings keeps state hashes and snapshots the same as in older builds.</summary>
+    /// <summary>The highest id of the settings that are always stored. Settings with higher ids are stored only if they differ from their defaults,
+    /// so a new setting changes neither state hashes nor snapshots until it is used.</summary>
     internal const int AlwaysStored = 8;
 
     internal SettingsView(KvLimits limits)

@@ -46,6 +46,6 @@ public sealed record PeerInfo
     /// <summary>True if an operator has already added the probe's sender to this node's cluster, as a new or replacement learner.</summary>
     public bool ExpectsSender { get; init; }
 
-    /// <summary>The newest rules version that the node supports; 0 if its build does not report one.</summary>
+    /// <summary>The newest rules version that the node supports.</summary>
     public RulesVersion MaxRulesVersion { get; init; }
 }

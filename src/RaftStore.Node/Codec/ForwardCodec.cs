@@ -15,8 +15,7 @@ internal static class ForwardCodec
     /// <summary>The length of a sampled command's trace context in a frame, in bytes.</summary>
     public const int TraceBytes = sizeof(uint) + TraceIdBytes + SpanIdBytes;
 
-    /// <summary><see cref="ForwardedCommand.RecordsOrigin"/> is sent in the top bit of the timeout field. Older builds reject a message that has this bit
-    /// set.</summary>
+    /// <summary><see cref="ForwardedCommand.RecordsOrigin"/> is sent in the top bit of the timeout field.</summary>
     private const uint RecordsOriginBit = 1u << 31;
 
     private const int TraceIdBytes = 16;

@@ -18,7 +18,7 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer
 
     public override void Submit()
     {
-        if (context.NowMs < _nextRoundMs || context.Options.MemoryQuotaBytes == 0 || context.Rules < RulesVersion.V3 || !proposer.IsFree)
+        if (context.NowMs < _nextRoundMs || context.Options.MemoryQuotaBytes == 0 || !proposer.IsFree)
         {
             return;
         }

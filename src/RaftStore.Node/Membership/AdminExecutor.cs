@@ -125,11 +125,6 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
             case var _ when !context.IsLeader || context.Core.Term != task.Term:
                 End(task, outcome: null);
                 break;
-            case MembershipAction { Change.HasPlacement: true } when context.Rules < RulesVersion.V5:
-                // Wait for rules version 5, because older builds cannot decode zones, leader priorities or read replicas. The wait is short, because the
-                // request's sender has already applied the upgrade to version 5.
-                RetryLater(task);
-                break;
             case MembershipAction change:
                 HandleStart(task, context.Core.ChangeMembership(change.Change));
                 break;

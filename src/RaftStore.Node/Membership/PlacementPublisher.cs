@@ -3,7 +3,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Publishes this node's zone and leader priority if the cluster configuration has other values. Needs rules version 5. Event loop only.</summary>
+/// <summary>Publishes this node's zone and leader priority if the cluster configuration has other values. Event loop only.</summary>
 /// <remarks>The node checks its zone and priority on every tick, because a configuration that looks correct may be replaced by one with other values. For
 /// example, a restarted node may see an old configuration at first. A zone or priority update from before a restart may also commit after the
 /// restart.</remarks>
@@ -15,8 +15,7 @@ internal sealed class PlacementPublisher(LoopContext context, AdminRouter router
     public override void Tick()
     {
         NodeOptions own = context.Options;
-        if (context.Rules < RulesVersion.V5 || context.Core.Configuration.Find(context.Self) is not { } listed
-            || listed.Placement == own.Placement)
+        if (context.Core.Configuration.Find(context.Self) is not { } listed || listed.Placement == own.Placement)
         {
             return;
         }

@@ -9,7 +9,7 @@ internal sealed record ClusterStatusResponse(NodeId From, NodeId To, long Term, 
     /// <summary>True if the sender has tracing on, and can decode <see cref="ForwardRequest.Traces"/>.</summary>
     public bool AcceptsTraces { get; init; }
 
-    /// <summary>The newest rules version that the sender supports; 0 if its build predates rules versions. Every member reports its rules version, whether or
+    /// <summary>The newest rules version that the sender supports. Every member reports its rules version, whether or
     /// not it is the leader.</summary>
     public RulesVersion MaxRulesVersion { get; init; }
 

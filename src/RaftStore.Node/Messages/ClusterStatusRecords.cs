@@ -35,7 +35,7 @@ public sealed record ClusterStatusResponseRecord
     [ProtoMember(MembersField)]
     public ImmutableArray<MemberStatusRecord> Members { get; init; } = [];
 
-    /// <summary>The newest <see cref="Kv.RulesVersion"/> that the sender supports; 0 if its build predates rules versions.</summary>
+    /// <summary>The newest <see cref="Kv.RulesVersion"/> that the sender supports.</summary>
     [ProtoMember(5)]
     public int MaxRulesVersion { get; init; }
 

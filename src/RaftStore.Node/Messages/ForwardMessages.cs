@@ -31,7 +31,7 @@ internal enum ForwardOutcome : byte
 /// <summary>One command that a follower forwards.</summary>
 /// <param name="Id">The sender's id for the command. Ids are never reused.</param>
 /// <param name="TimeoutMs">How much longer the caller waits, in milliseconds.</param>
-/// <param name="RecordsOrigin">True if the leader must record the sender and the command's id in the log entry. Needs rules version 5.</param>
+/// <param name="RecordsOrigin">True if the leader must record the sender and the command's id in the log entry.</param>
 internal readonly record struct ForwardedCommand(ulong Id, uint TimeoutMs, ReadOnlyMemory<byte> Command, bool RecordsOrigin = false);
 
 /// <summary>Commands forwarded to the leader of <paramref name="Term"/>. A request that arrives in a later term is harmless, because the leader of that term
@@ -58,7 +58,6 @@ internal sealed record ForwardStatusRequest(NodeId From, NodeId To, long Term, I
 /// <summary>The outcomes of forwarded commands.</summary>
 internal sealed record ForwardResponse(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedResult> Results) : Message(From, To, Term)
 {
-    /// <summary>The sender's applied index. Every command that this response reports as applied is at or below this index. Before rules version 2, this field
-    /// is 0 and is not sent, because older builds cannot decode it.</summary>
+    /// <summary>The sender's applied index. Every command that this response reports as applied is at or below this index.</summary>
     public long AppliedIndex { get; init; }
 }

@@ -81,7 +81,7 @@ public sealed record HandshakeResponse
     [ProtoMember(18), DefaultValue("")]
     public string ProgramVersion { get; init; } = "";
 
-    /// <summary>The newest <see cref="Kv.RulesVersion"/> that the acceptor supports; 0 if its build predates this field.</summary>
+    /// <summary>The newest <see cref="Kv.RulesVersion"/> that the acceptor supports.</summary>
     [ProtoMember(19)]
     public int MaxRulesVersion { get; init; }
 }

@@ -25,12 +25,22 @@ public static class NodeRecovery
         IFileSystem files, DataDirectory directory, NodeIdentity identity, WalOptions wal, long nowMs, Func<long> microseconds,
             Action<RecoveryProgress>? report = null, long logCacheBytes = RaftOptions.DefaultCatchUpBytes)
     {
-        SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, identity.Cluster);
+        SnapshotStore snapshots = SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster);
         StateReplay replay = new(snapshots, identity.InitialMembers, logCacheBytes, report)
         {
             Checkpoint = ReadCheckpoint(files, directory, identity),
         };
-        WriteAheadLog log = WriteAheadLog.Open(files, directory.WalPath, identity.Cluster, wal, replay.Snapshot, out RecoveredLog found, replay.Intake);
+
+        // Nothing is written before the data is known to be supported, so an older build can still use a refused directory.
+        ReplaySink sink = replay.Intake with
+        {
+            BeforeOpening = tail =>
+            {
+                replay.CheckFirstCommand(tail);
+                snapshots.PrepareForWriting();
+            },
+        };
+        WriteAheadLog log = WriteAheadLog.Open(files, directory.WalPath, identity.Cluster, wal, replay.Snapshot, out RecoveredLog found, sink);
         try
         {
             found = replay.ApplyUpToCheckpoint(found);

@@ -18,7 +18,7 @@ internal sealed class StateReplay
     public StateReplay(SnapshotStore snapshots, Configuration initialMembers, long maxKeptBytes, Action<RecoveryProgress>? report = null)
     {
         _maxKeptBytes = maxKeptBytes;
-        Store = snapshots.Latest is { } file ? NodeRecovery.LoadSnapshot(snapshots, file, report) : new KvStore();
+        Store = snapshots.Latest is { } file ? NodeRecovery.LoadSnapshot(snapshots, file, report) : KvStore.ForNewLog();
         SnapshotMetadata? snapshot = snapshots.Latest?.Metadata;
         Snapshot = Base = Applied = snapshot?.LastIncluded ?? EntryId.Zero;
         BaseClusterTimeMs = snapshot?.ClusterTimeMs ?? 0;
@@ -71,6 +71,28 @@ internal sealed class StateReplay
         return log with { Base = Applied, Batches = tail[count..], CommitIndex = Math.Max(log.CommitIndex, Applied.Index) };
     }
 
+    /// <summary>If no command has been applied yet, checks that this build supports the rules that the log begins with.</summary>
+    /// <param name="tail">The batches that are not applied yet.</param>
+    /// <exception cref="ApplyException">The log's rules are too old or too new.</exception>
+    public void CheckFirstCommand(IReadOnlyList<EntryBatch> tail)
+    {
+        if (Store.Current.Rules != RulesVersion.None || tail.FirstOrDefault(batch => batch.Kind == EntryKind.Command) is not { } commands)
+        {
+            return;
+        }
+
+        EntryBatch.Enumerator entries = commands.GetEnumerator();
+        entries.MoveNext();
+        try
+        {
+            Store.CheckSupported(entries.Current.Payload);
+        }
+        catch (UnknownCommandException cause)
+        {
+            throw new ApplyException(entries.Current.Id, cause);
+        }
+    }
+
     /// <summary>Applies a batch.</summary>
     /// <exception cref="ApplyException">An entry cannot be applied.</exception>
     public void Apply(EntryBatch batch)
@@ -96,7 +118,9 @@ internal sealed class StateReplay
         // Publish every batch, because only then can the store free the memory of compacted key versions.
         Store.Publish();
         Applied = batch.Last;
-        if (Applied == Checkpoint.Entry && Applied.Index < Stop.Index)
+
+        // Before the first command the state is empty, and its hash depends on the build's defaults.
+        if (Applied == Checkpoint.Entry && Applied.Index < Stop.Index && Store.Current.Rules != RulesVersion.None)
         {
             Mismatch = Store.Current.HashValue == Checkpoint.StateHash
                 ? null

@@ -32,7 +32,6 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
     {
         log.RefreshSpace();
         _core.Capacity = new Capacity(log.HasSpace, !context.IsLowOnMemory);
-        _core.MeasuresRoundTrips = context.Rules >= RulesVersion.V5;
         _core.Tick(context.NowMs);
     }
 

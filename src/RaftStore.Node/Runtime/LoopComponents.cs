@@ -33,6 +33,7 @@ internal sealed class LoopComponents
         // Create these components first, because the others depend on them.
         _log = new LogState(start.Log, context.Options.LogReserveBytes);
         _held = new HeldMessages(message => context.Outbox.Send(message));
+        context.Core.MeasuresRoundTrips = true;
         LeaderlessTimer leaderless = new(context);
         _rpc = new PeerRpc(context, start.Microseconds);
         _writes = new WritePath(context, _log, leaderless, _rpc, writePool, start.Microseconds);
@@ -60,10 +61,11 @@ internal sealed class LoopComponents
             admin,
             router,
             new PlacementPublisher(context, router),
+            new InitialRulesProposer(context),
             _writes,
             new AutoCompactor(context, CreateProposer(), Applier),
             new LeaseExpirer(context, CreateProposer(), Applier),
-            new RulesVersionUpgrader(context, _rpc, CreateProposer()),
+            new RulesVersionPoller(context, _rpc),
             new QuotaUpdater(context, _rpc, CreateProposer(), Applier),
             checker,
             _reads,

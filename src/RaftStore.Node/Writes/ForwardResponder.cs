@@ -87,8 +87,7 @@ internal sealed class ForwardResponder(LoopContext context)
 
     private void Send(NodeId to, PeerChannel channel, FrameKind kind, List<ForwardedResult> results)
     {
-        // Builds from before rules version 2 refuse a frame that includes the applied index.
-        long appliedIndex = context.Rules >= RulesVersion.V2 ? context.Core.AppliedIndex : 0;
+        long appliedIndex = context.Core.AppliedIndex;
         FrameEnvelope envelope = context.Outbox.EnvelopeFor(context.Core, to);
         if (context.Outbox.Send(to, channel, ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(results), kind, appliedIndex)))
         {

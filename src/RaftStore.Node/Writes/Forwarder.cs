@@ -241,7 +241,7 @@ internal sealed class Forwarder(
         _frame.Clear();
         _traces.Clear();
         int bytes = 0;
-        bool recordsOrigin = context.Rules >= RulesVersion.V5;
+        bool recordsOrigin = context.Options.RecordsOrigins;
         for (WriteWaiter? write = waiting.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
         {
             int longer = bytes + ForwardCodec.BytesOf(write.Command) + (write.Trace is null ? 0 : ForwardCodec.TraceBytes);

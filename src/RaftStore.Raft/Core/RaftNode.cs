@@ -184,8 +184,8 @@ public sealed partial class RaftNode
     /// follower that is short of log space or memory lets other nodes campaign first.</summary>
     public Capacity Capacity { get => _state.Capacity; set => _state.Capacity = value; }
 
-    /// <summary>Whether this node measures round trips to the other voters. Enable round-trip measurements only once every member supports
-    /// <see cref="RoundTripProbe"/>. Without round-trip measurements, latency and leader priority never trigger a leadership transfer.</summary>
+    /// <summary>Whether this node measures round trips to the other voters. Without round-trip measurements, latency and leader priority never
+    /// trigger a leadership transfer.</summary>
     public bool MeasuresRoundTrips { get => _state.RoundTrips.IsEnabled; set => _state.RoundTrips.IsEnabled = value; }
 
     /// <summary>Call this when the process is about to stop. A stopping node reports itself as unhealthy, so leadership transfers prefer other

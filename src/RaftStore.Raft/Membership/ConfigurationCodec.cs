@@ -20,7 +20,7 @@ namespace RaftStore.Raft.Membership;
 ///     17  three texts: name, peer address, client address, each u16 length in bytes | UTF-8
 ///         in format 2: i32 leader priority, then the zone as a text
 /// </code>
-/// The reader checks every byte. Builds before rules version 5 read only format 1.
+/// The reader checks every byte.
 /// </remarks>
 public static class ConfigurationCodec
 {

@@ -1,11 +1,7 @@
 namespace RaftStore.Raft.Membership;
 
 /// <summary>A request to change the members. The subtypes are below.</summary>
-public abstract record MembershipChange
-{
-    /// <summary>True if the change can give a member a placement (<see cref="Member.HasPlacement"/>), which older builds cannot decode.</summary>
-    public virtual bool HasPlacement => false;
-}
+public abstract record MembershipChange;
 
 /// <summary>Adds a member without a vote. The new member gets an id that was never used.</summary>
 /// <param name="Name">The learner's name. The name must be unique, but may equal the name of the voter in <paramref name="Replaces"/>.</param>
@@ -22,9 +18,6 @@ public sealed record LearnerAddition(string Name, string PeerAddress, string Cli
 
     /// <summary>True to add a read replica. A read replica ignores <see cref="AutoPromote"/>, and may not replace a voter.</summary>
     public bool IsReadReplica { get; init; }
-
-    /// <inheritdoc/>
-    public override bool HasPlacement => Placement != Placement.None || IsReadReplica;
 }
 
 /// <summary>Promotes a learner to a voter. The promotion is refused if the learner has not caught up with the leader's log.</summary>
@@ -47,9 +40,6 @@ public sealed record MemberUpdate(NodeId Id, string? PeerAddress, string? Client
     /// <summary>True to make a learner a read replica; false changes nothing. A voter cannot become a read replica, and neither can a learner that will replace
     /// a voter.</summary>
     public bool MakesReadReplica { get; init; }
-
-    /// <inheritdoc/>
-    public override bool HasPlacement => (Placement ?? Placement.None) != Placement.None || MakesReadReplica;
 }
 
 /// <summary>Whether a membership change has started, or why not.</summary>

@@ -10,10 +10,6 @@ internal static class OutcomeMapper
     /// freed.</summary>
     private const int QuotaRetrySeconds = 30;
 
-    /// <summary>The error for a request that needs a newer rules version than the cluster uses.</summary>
-    public static readonly Problem NotSupportedByAll =
-        new(ProblemType.NotProposed, "This needs a newer rules version. Upgrade and start all members, run kvctl upgrade finalize, and try again.");
-
     /// <summary>The error for a write.</summary>
     /// <returns>Null if the write was applied.</returns>
     public static Problem? OfWrite(in WriteOutcome outcome) => outcome.Certainty switch
@@ -91,7 +87,6 @@ internal static class OutcomeMapper
         KvStatus.LeaseNotFound => new Problem(ProblemType.LeaseNotFound,
             "There is no such lease. It may have ended, or it belongs to a key that was put with a ttl and cannot be shared. Nothing was done."),
         KvStatus.LeaseExists => new Problem(ProblemType.LeaseExists, "A lease with this id exists. Choose another id, or leave it out to get a free one."),
-        KvStatus.LeaseFull => new Problem(ProblemType.RangeTooLarge, $"This lease already has the maximum of {KvLease.MaxKeys} keys. Use another lease."),
         KvStatus.TooManyLeases => new Problem(ProblemType.LeaseLimit,
             "You have as many leases as one client may have (setting clientLeasesMax). Locks, sessions and keys with a ttl have one each. End one first."),
         KvStatus.LockHeld => new Problem(ProblemType.LockHeld, "Somebody else holds the lock. Wait for it, or try again later.")
@@ -153,7 +148,6 @@ internal static class OutcomeMapper
         RefusalReason.LowOnMemory => new Problem(ProblemType.Overloaded,
             "The leader is short of memory, so it refuses puts; reads, deletions and compactions still work. Delete keys and compact, or give it more "
             + "memory (its /v1/status shows the limit)."),
-        RefusalReason.OldRules => NotSupportedByAll,
         RefusalReason.Diverged => Diverged(),
         RefusalReason.Loading => Loading(),
         RefusalReason.ShuttingDown => ShuttingDown(),

@@ -23,10 +23,6 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// entry.</summary>
     private const int TransactionOverheadBytes = 16 << 10;
 
-    /// <summary>How long a write waits for the cluster to upgrade its rules version, in milliseconds. A new cluster raises its rules version just after its
-    /// first election.</summary>
-    private const int UpgradeTimeoutMs = 2000;
-
     /// <summary>The node's memory budget for responses.</summary>
     public MemoryLimiter Responses => host.Budget.Responses;
 
@@ -170,18 +166,11 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// <summary>Changes the cluster's settings and reads them back.</summary>
     public async ValueTask<ReadOutcome> ChangeSettingsAsync(ServiceCallContext call, IReadOnlyList<KvSettingChange> changes)
     {
-        if (!await WaitForRulesAsync(changes.Select(change => change.Setting.RulesFor(change.Value)).Append(RulesVersion.V1).Max()))
-        {
-            return ReadOutcome.Refused(OutcomeMapper.NotSupportedByAll);
-        }
-
         if ((await WriteAsync(call, new SettingsCommand(changes))).Problem is { } refused)
         {
             return ReadOutcome.Refused(refused);
         }
 
-        // Read the settings back with a linearizable read. If the leader runs an older build, the write can return before this node has applied the new
-        // settings.
         ReadOutcome after = await ReadAsync(call, default);
         return after.Problem is null
             ? after : ReadOutcome.Refused(
@@ -198,16 +187,11 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             return new ChangeOutcome(default, read.Problem);
         }
 
-        if (read.View!.Rules < RulesVersion.V2)
-        {
-            return new ChangeOutcome(default, OutcomeMapper.NotSupportedByAll);
-        }
-
         // Ignore the idempotency key: the new revision depends on the clock, so a retry would not match the original command. A retry may raise the revision a
         // second time, which is harmless.
         call = call with { Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null };
         long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-        return RevisionBump.Above(Math.Max(aboveRevision, read.View.Revision), nowMs) is { } revision and <= RevisionBump.MaxRequested
+        return RevisionBump.Above(Math.Max(aboveRevision, read.View!.Revision), nowMs) is { } revision and <= RevisionBump.MaxRequested
             ? await WriteAsync(call, new BumpRevisionCommand(revision))
             : new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, RevisionBump.TooHigh));
     }
@@ -227,7 +211,6 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             return unsure;
         }
 
-        await WaitForRulesAsync(RulesVersion.V1);
         return valueBytes <= MaxValueBytes ? null : ValueTooLong();
     }
 
@@ -273,11 +256,6 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         (bool isApplied, long extraCost) = (false, 0);
         try
         {
-            if (View?.Rules < RulesVersion.Latest && !await WaitForRulesAsync(KvCommand.RulesFor(command.Span)))
-            {
-                return RefuseWrite(RefusalReason.OldRules);
-            }
-
             if (hasValues && quota.IsExceeded(command.Length) && MayPropose(call.Caller, command) && await quota.EnforceAsync(command.Length))
             {
                 return RefuseWrite(RefusalReason.NodeQuota);
@@ -319,15 +297,6 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
 
     private static ChangeOutcome RefuseWrite(RefusalReason reason) =>
         new(default, OutcomeMapper.OfWrite(new WriteOutcome(WriteCertainty.NotApplied, reason, default)));
-
-    /// <summary>Waits briefly for the cluster to reach the needed rules version. The first write to a new cluster waits for the latest rules version, so that
-    /// the cluster starts with the latest defaults.</summary>
-    /// <returns>False if the cluster has not reached the required rules version.</returns>
-    private async ValueTask<bool> WaitForRulesAsync(RulesVersion needed)
-    {
-        await Replica.WaitUntilAsync(() => View is not { } view || view.Rules >= (view.Revision == 1 ? RulesVersion.Latest : needed), UpgradeTimeoutMs);
-        return (View?.Rules ?? RulesVersion.V1) >= needed;
-    }
 
     /// <summary>Adds the call's idempotency key and fencing token to a command, and reports its keys to the audit log and the traffic sampler.</summary>
     private ReadOnlyMemory<byte> GuardAndRecord(in ServiceCallContext call, ReadOnlyMemory<byte> command)

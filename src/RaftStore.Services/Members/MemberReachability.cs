@@ -20,9 +20,9 @@ internal sealed class MemberReachability(NodeHost host)
     {
         PeerProbeResult probe = await host.ProbeAsync(added.Peer, TimeoutMs);
         return probe.Node is not { } found ? NameTaken(added) ?? Unreachable(added, probe.Error)
-            : WaitsForThisCluster(found, added) ? NameTaken(added) ?? TooOld(found)
+            : WaitsForThisCluster(found, added) ? NameTaken(added) ?? TooOld(found, host.StartedReplica.View?.Rules)
             : EvaluateNew(found, added.Name, added.Instance, host.Cluster) is { } reason ? NameTaken(added) ?? Refusal(reason, added.Peer)
-            : TooOld(found);
+            : TooOld(found, host.StartedReplica.View?.Rules);
     }
 
     /// <summary>Checks that a new member may replace an existing member. The old member must be down. The new node need not be running yet, because it cannot
@@ -81,7 +81,7 @@ internal sealed class MemberReachability(NodeHost host)
         : null;
 
     /// <summary>The error for a node whose build is too old to apply the cluster's log.</summary>
-    private Problem? TooOld(PeerInfo found) => host.StartedReplica.View is { Rules: > RulesVersion.V1 and var active } && found.MaxRulesVersion < active
+    internal static Problem? TooOld(PeerInfo found, RulesVersion? active) => found.MaxRulesVersion < active
         ? new Problem(ProblemType.MemberConflict,
             $"The build of {found.Name} is too old: the cluster uses rules version {active:D}. Install the members' version of RaftStore on {found.Name}.")
         : null;

@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Membership;
 using RaftStore.Node.Runtime;
@@ -201,17 +200,6 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             : present.Instance == 0 && !replaces.IsNone && present.Replaces == replaces && members.IsLearner(present.Id);
     }
 
-    /// <summary>Removes the zone and the leader priority from a change if the cluster's rules version is below 5. Each member publishes its own zone and
-    /// priority once the cluster reaches rules version 5. Before rules version 5, this method returns null for a change that adds a read replica. An older
-    /// leader would add a read replica as an ordinary learner.</summary>
-    private MembershipChange? ForActiveRules(MembershipChange change) => change switch
-    {
-        _ when !change.HasPlacement || Replica.View?.Rules >= RulesVersion.V5 => change,
-        LearnerAddition { IsReadReplica: false } add => add with { Placement = Placement.None },
-        MemberUpdate { MakesReadReplica: false } update => update with { Placement = null },
-        _ => null,
-    };
-
     private long DeadlineOf(in ServiceCallContext call) => Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
 
     /// <summary>Changes the members.</summary>
@@ -223,14 +211,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             return new MemberChangeOutcome(default, Members, refused);
         }
 
-        if (ForActiveRules(change) is not { } supported)
-        {
-            return new MemberChangeOutcome(default, Members, new Problem(ProblemType.NotProposed,
-                "A read replica needs rules version 5. Upgrade and start all members, run kvctl upgrade finalize, and try again."));
-        }
-
         Configuration before = Members;
-        AdminOutcome outcome = await Replica.ChangeMembershipAsync(supported, DeadlineOf(call));
+        AdminOutcome outcome = await Replica.ChangeMembershipAsync(change, DeadlineOf(call));
         if (MemberProblems.Of(outcome, Members) is { } failed)
         {
             return new MemberChangeOutcome(outcome, Members, failed);

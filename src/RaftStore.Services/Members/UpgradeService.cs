@@ -34,7 +34,7 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions, Serv
     }
 
     /// <summary>Builds an error that lists the members that are not ready. Returns null if all members are ready.</summary>
-    private static Problem? Refusal(Configuration members, IReadOnlyDictionary<NodeId, RulesVersion> supported, RulesVersion newest)
+    internal static Problem? Refusal(Configuration members, IReadOnlyDictionary<NodeId, RulesVersion> supported, RulesVersion newest)
     {
         // Ignore read replicas that are down. A read replica whose build is too old stops when it reaches the upgrade's log entry.
         IEnumerable<Member> awaited = members.Members.Where(member => !member.IsReadReplica || supported.ContainsKey(member.Id));

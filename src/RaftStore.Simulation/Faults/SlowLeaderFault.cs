@@ -53,7 +53,7 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
     public void CheckPolicy(Configuration members, Action<Func<bool>> runUntil)
     {
         SimulatedMachine[] voters = [.. members.VoterIds.Select(world.Machine).OfType<SimulatedMachine>().Where(machine => machine.IsUp)];
-        if (!_random.OneIn(12) || voters.Length - 1 <= members.VoterIds.Length / 2 || voters[0].Replica!.View!.Rules < Kv.RulesVersion.V5)
+        if (!_random.OneIn(12) || voters.Length - 1 <= members.VoterIds.Length / 2)
         {
             return;
         }

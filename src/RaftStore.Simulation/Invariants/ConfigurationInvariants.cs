@@ -232,9 +232,6 @@ internal sealed class ConfigurationInvariants
                 $"{id} appends the configuration of entry {now.Index} with {now.Commit} committed, which is not of its term {now.Term}");
             SimAssert.That(before.Index <= now.Commit,
                 $"{id} appends the configuration of entry {now.Index} while that of entry {before.Index} is not committed");
-            bool isFirstPlacement = now.Configuration.Members.Any(one => one.HasPlacement) && !before.Configuration.Members.Any(one => one.HasPlacement);
-            SimAssert.That(!isFirstPlacement || machine.Replica.View?.Rules >= RulesVersion.V5,
-                $"{id} appends a placement in entry {now.Index} before rules version 5, so an older build could not read it");
             CheckStep(id, now.Index, before.Configuration, now.Configuration);
         }
     }

@@ -60,12 +60,13 @@ internal sealed class JoiningNode
             return;
         }
 
-        string zone = asked.Replica.View?.Rules >= RulesVersion.V5 ? _machine.Zone : "";
-
         // If this is a retry, or an operator has already added the node, update the existing member.
         MembershipChange change = present is not null && (members.IsLearner(present.Id) || present.Instance == instance)
             ? new MemberUpdate(present.Id, _machine.Address, null, instance)
-            : new LearnerAddition(_machine.Name, _machine.Address, string.Empty, _autoPromote, _replaces, instance) { Placement = new(zone) };
+            : new LearnerAddition(_machine.Name, _machine.Address, string.Empty, _autoPromote, _replaces, instance)
+            {
+                Placement = new(_machine.Zone),
+            };
         change = change is LearnerAddition add && _membership.IsReadReplica(_machine.Name) ? add with { IsReadReplica = true } : change;
         _membership.Run(AdminOperation.Change(asked, change, TimeoutMs, outcome => OnResponse(change, outcome)));
     }

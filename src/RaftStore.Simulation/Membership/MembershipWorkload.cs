@@ -128,8 +128,7 @@ internal sealed class MembershipWorkload
         _votersQuietFromUs = operation.ChangesVoters ? _world.Events.NowUs + LingerUs : _votersQuietFromUs;
     }
 
-    // Adds a read replica once the cluster has reached rules version 5. Some runs never reach rules version 5, because an unreachable learner blocks the
-    // upgrade.
+    // Adds a read replica at a moment when some machine runs.
     private void ScheduleReadReplica(RandomStream random) => _world.Events.After(random.Between(1, 2_000_000), () =>
     {
         if (_world.IsHealed)
@@ -137,7 +136,7 @@ internal sealed class MembershipWorkload
             return;
         }
 
-        if (_world.DrawRunning(random)?.Replica!.View?.Rules >= RulesVersion.V5)
+        if (_world.DrawRunning(random) is not null)
         {
             SimulatedMachine machine = _world.AddMachine();
             _readReplicas.Add(machine.Name);

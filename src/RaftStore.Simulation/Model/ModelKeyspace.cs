@@ -16,9 +16,6 @@ internal sealed class ModelKeyspace
     /// <summary>Cluster time of the current entry.</summary>
     public long NowMs { get; private set; }
 
-    /// <summary>The active rules version. Before rules version 3, the changes of a revision are ordered by key.</summary>
-    public RulesVersion Rules { get; set; } = RulesVersion.V1;
-
     /// <summary>The items that currently exist, ordered by key.</summary>
     public IReadOnlyCollection<KvItem> Live => _live.Values;
 
@@ -65,9 +62,5 @@ internal sealed class ModelKeyspace
         int earlier = _revisions[^1].Changes.FindIndex(change => change.Item.Key.Span.SequenceEqual(item.Key.Span));
         was = item.Version == 1 ? null : earlier >= 0 ? _revisions[^1].Changes[earlier].Previous : was;
         _revisions[^1].Changes.Add(new WatchedChange(item, was));
-        if (Rules < RulesVersion.V3)
-        {
-            _revisions[^1].Changes.Sort((left, right) => left.Item.Key.Span.SequenceCompareTo(right.Item.Key.Span));
-        }
     }
 }

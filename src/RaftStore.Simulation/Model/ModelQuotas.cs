@@ -18,10 +18,6 @@ internal sealed class ModelQuotas(ModelKeyspace keys)
         {
             _limits.Remove(prefix);
         }
-        else if (keys.Rules < RulesVersion.V5)
-        {
-            return KvStatus.TooManyQuotas;
-        }
         else
         {
             _limits[prefix] = (command.MaxBytes, command.MaxKeys);

@@ -66,7 +66,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
         _ when CommandLayout.TryRead(command, out RevokeLeaseCommand revoke) => End(revoke.Id, hasExpired: false),
         _ when CommandLayout.TryRead(command, out ExpireLeasesCommand expire) => Expire(expire),
         _ when CommandLayout.TryRead(command, out AcquireLockCommand acquire) => Acquire(acquire.TtlMs),
-        _ when CommandLayout.TryRead(command, out UpgradeRulesCommand upgrade) => Upgrade(upgrade.Version),
+        _ when CommandLayout.TryRead(command, out UpgradeRulesCommand _) => Result(),
         _ when CommandLayout.TryRead(command, out SetQuotaCommand quota) => Result(Quotas.Set(quota)),
         _ when CommandLayout.TryRead(command, out IdempotentCommand once) => Once(once),
         _ when CommandLayout.TryRead(command, out FencedCommand fenced)
@@ -75,12 +75,6 @@ internal sealed class ModelStore(CoverageCounters coverage)
     };
 
     private ModelResult Result(KvStatus status = KvStatus.Done, long version = 0, long lease = 0) => new(status, Keys.Revision, version, lease);
-
-    private ModelResult Upgrade(RulesVersion rules)
-    {
-        Keys.Rules = rules > Keys.Rules ? rules : Keys.Rules;
-        return Result();
-    }
 
     private KvStatus? RefusalOf(PutCommand put) => put switch
     {
@@ -129,11 +123,6 @@ internal sealed class ModelStore(CoverageCounters coverage)
     private ModelResult Transact(ReadOnlySpan<byte> command)
     {
         _ = TransactionPlan.Read(command.ToArray(), out TransactionPlan plan);
-        if (Keys.Rules < RulesVersion.V4 && plan.CheckPlain() is not null)
-        {
-            return Result(KvStatus.RangeTooLarge);
-        }
-
         bool holds = plan.Compares.All(Holds);
         List<ReadOnlyMemory<byte>> operations = [.. Choose(plan)];
         foreach (ReadOnlyMemory<byte> operation in operations)
@@ -208,8 +197,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
         if (expire.Term != _expiryTerm && Leases.Count > 0)
         {
             _expiryTerm = expire.Term;
-            long maxGraceMs = Keys.Rules >= RulesVersion.V4 ? 10_000 : long.MaxValue;
-            Leases.Values.ToList().ForEach(lease => Leases[lease.Id] = lease with { GraceEndMs = Keys.NowMs + Math.Min(lease.TtlMs, maxGraceMs) });
+            Leases.Values.ToList().ForEach(lease => Leases[lease.Id] = lease with { GraceEndMs = Keys.NowMs + Math.Min(lease.TtlMs, 10_000) });
         }
 
         long left = Leases.Count + Keys.Live.Count - expire.Work;

@@ -31,16 +31,8 @@ public sealed class SnapshotStore
     /// <exception cref="DataDirectoryException">A file is named like a snapshot, but is not a valid snapshot of this cluster.</exception>
     public static SnapshotStore Open(IFileSystem files, string directory, ClusterId cluster)
     {
-        if (!files.DirectoryExists(directory))
-        {
-            DurableFiles.CreateDirectory(files, directory);
-        }
-
         SnapshotStore store = OpenReadOnly(files, directory, cluster);
-        DurableFiles.DeleteTemporaries(files, directory, kept: SnapshotReceiver.Name);
-
-        // If a process was killed right after the rename, the snapshot's name may not be durable. The snapshot's name must be durable before the log is purged.
-        files.SyncDirectory(directory);
+        store.PrepareForWriting();
         return store;
     }
 
@@ -55,6 +47,20 @@ public sealed class SnapshotStore
         }
 
         return store;
+    }
+
+    /// <summary>Does what <see cref="OpenReadOnly"/> left out: creates the directory, removes unfinished files, and syncs.</summary>
+    public void PrepareForWriting()
+    {
+        if (!_files.DirectoryExists(_directory))
+        {
+            DurableFiles.CreateDirectory(_files, _directory);
+        }
+
+        DurableFiles.DeleteTemporaries(_files, _directory, kept: SnapshotReceiver.Name);
+
+        // If a process was killed right after the rename, the snapshot's name may not be durable. The snapshot's name must be durable before the log is purged.
+        _files.SyncDirectory(_directory);
     }
 
     /// <summary>Free bytes on the disk.</summary>

@@ -29,7 +29,7 @@ public sealed class CheckpointFile : IDisposable
     public static string PathIn(string directory) => DurableFiles.Combine(directory, Name);
 
     /// <summary>Reads the checkpoint of a log, without changing the file.</summary>
-    /// <returns>The checkpoint, or the default value if the file is missing. Older builds wrote no checkpoint file.</returns>
+    /// <returns>The checkpoint, or the default value if the file is missing.</returns>
     /// <exception cref="DataDirectoryException">Both slots are damaged, or the file belongs to another cluster.</exception>
     public static Checkpoint Read(IFileSystem files, string directory, ClusterId cluster)
     {

@@ -65,8 +65,9 @@ public sealed class WriteAheadLog : IDisposable
                 files, directory, cluster, durable.Value, snapshot.Index, hardState.Value.Term, LengthStepBytes(options),
                     replayBuffer: BufferFor(snapshot, sink, options));
             bool continuesFromSnapshot = ContinuesFrom(snapshot, scanned, directory);
-            log = new WriteAheadLog(files, directory, cluster, options, hardState, durable, scanned);
             List<EntryBatch> batches = continuesFromSnapshot ? scanned.Replay.After(snapshot.Index) : [];
+            sink?.BeforeOpening?.Invoke(batches);
+            log = new WriteAheadLog(files, directory, cluster, options, hardState, durable, scanned);
             log.Begin(scanned, snapshot, mustReset: !continuesFromSnapshot);
             recovered = RecoveredLog.Of(scanned, hardState.Value, snapshot, batches);
             return log;

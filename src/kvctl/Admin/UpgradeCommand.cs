@@ -1,4 +1,3 @@
-using RaftStore.Client;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -18,18 +17,10 @@ internal static class UpgradeCommand
 
     private static async Task<int> FinalizeAsync(Session session, CancellationToken cancellationToken)
     {
-        try
-        {
-            FinalizeUpgradeResponse done = await session.Client.Members.FinalizeUpgradeAsync(cancellationToken);
-            session.Print(session.IsJson ? Json.Line(done, ApiJson.Default.FinalizeUpgradeResponse)
-                : done.RulesVersion == done.PreviousRulesVersion ? $"nothing to finalize: the cluster already uses rules version {done.RulesVersion}\n"
-                : $"finalized: the cluster now uses rules version {done.RulesVersion} instead of {done.PreviousRulesVersion}\n");
-            return ExitCode.Ok;
-        }
-        catch (RaftStoreException old) when (old is { Status: 404, Type: not null })
-        {
-            session.Note($"upgrade finalize: not applied. {old.Endpoint?.Authority} still runs an older version. Upgrade every member first.");
-            return ExitCode.ConditionFailed;
-        }
+        FinalizeUpgradeResponse done = await session.Client.Members.FinalizeUpgradeAsync(cancellationToken);
+        session.Print(session.IsJson ? Json.Line(done, ApiJson.Default.FinalizeUpgradeResponse)
+            : done.RulesVersion == done.PreviousRulesVersion ? $"nothing to finalize: the cluster already uses rules version {done.RulesVersion}\n"
+            : $"finalized: the cluster now uses rules version {done.RulesVersion} instead of {done.PreviousRulesVersion}\n");
+        return ExitCode.Ok;
     }
 }

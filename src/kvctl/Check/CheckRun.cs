@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using RaftStore.Client;
 using RaftStore.Contracts;
-using RaftStore.Kv;
 using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -51,7 +50,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     {
         DateTime started = DateTime.UtcNow;
         NodeStatus? status = await connections[0].GetAsync("/v1/status", ApiJson.Default.NodeStatus, cancellationToken);
-        _hasQuota = status?.RulesVersion >= (int)RulesVersion.V5 && await TrySetQuotaAsync(cancellationToken);
+        _hasQuota = await TrySetQuotaAsync(cancellationToken);
         CheckContext load = new(options, connections, _clock);
         CoordinationCheck coordination = new(options, load, _hasQuota);
         CheckWorker[] workers = [.. Enumerable.Range(1, options.Clients).Select(number => new CheckWorker(options, load, number))];

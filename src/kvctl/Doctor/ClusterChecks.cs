@@ -74,8 +74,7 @@ internal static class ClusterChecks
             && (listed.Zone, listed.LeaderPriority) != (own.Zone, own.LeaderPriority)))
         {
             yield return Finding.Warning($"The cluster has not recorded the --zone and --leader-priority that {row.Name} runs with.",
-                row.Status!.RulesVersion < (int)RulesVersion.V5 ? "They need rules version 5. Upgrade all members, then run kvctl upgrade finalize."
-                    : "The node reports them once it reaches a leader. Run this again.", row.Name);
+                "The node reports them once it reaches a leader. Run this again.", row.Name);
         }
 
         if (cluster.ZoneSummary is not { } summary)

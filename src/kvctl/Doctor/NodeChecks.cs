@@ -10,7 +10,7 @@ internal static class NodeChecks
     /// <summary>An SSD syncs within a few milliseconds, and a cloud volume within about ten.</summary>
     private const long SlowSyncUs = 25_000;
 
-    /// <summary>The default of <c>--election-timeout-min</c>, assumed for older builds that do not report the setting.</summary>
+    /// <summary>The default of <c>--election-timeout-min</c>, assumed if a node does not report the setting.</summary>
     private const int DefaultElectionTimeoutMs = 1000;
 
     /// <summary>Warn at this fraction of a limit, so that the operator has time to react.</summary>

@@ -65,7 +65,7 @@ internal sealed class ClusterView
     {
         get
         {
-            int active = Rows.Max(row => row.Status?.RulesVersion) ?? 1;
+            int? active = Rows.Max(row => row.Status?.RulesVersion);
             var builds = Rows.Where(row => row.MaxRulesVersion is not null)
                 .GroupBy(row => (row.Version, Rules: row.MaxRulesVersion), row => row.Name).ToArray();
             string each = string.Join("; ", builds.Select(build => $"{build.Key.Version} (rules up to {build.Key.Rules}) on {string.Join(", ", build)}"));
@@ -235,9 +235,8 @@ internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status
     /// <summary>The member's program version. For a member that is down, this property returns the version that its peers last saw.</summary>
     public string? Version => Status?.Version ?? Member?.Version;
 
-    /// <summary>The newest rules version that the member supports; null if it is down or loading. Older builds report no rules version, and support only
-    /// version 1.</summary>
-    public int? MaxRulesVersion => Status is { Role: not null, Revision: > 0 } ? Status.MaxRulesVersion ?? 1 : null;
+    /// <summary>The newest rules version that the member supports; null if it is down or loading.</summary>
+    public int? MaxRulesVersion => Status is { Role: not null, Revision: > 0 } ? Status.MaxRulesVersion : null;
 
     /// <summary>The role to display. A read replica is shown as "read replica", although its Raft role is learner.</summary>
     public string? Role => Member?.ReadReplica == true ? "read replica" : Status?.Role ?? Member?.Role;

@@ -42,11 +42,6 @@ internal sealed class CommandLineParser
                 : new Option<string>("--" + flag.Name) { Description = flag.Help, HelpName = flag.Placeholder });
         }
 
-        foreach ((string former, string name) in FlagSet.Renamed)
-        {
-            _options.Add(new Option<string>("--" + former) { Hidden = true, HelpName = FlagSet.All.Single(flag => flag.Name == name).Placeholder });
-        }
-
         _options.ForEach(_root.Add);
     }
 
@@ -91,11 +86,6 @@ internal sealed class CommandLineParser
             if (text.StartsWith("--", StringComparison.Ordinal))
             {
                 throw new SettingsException($"{option.Name} has no value: '{text}' after it is another setting.");
-            }
-
-            if (FlagSet.Renamed.TryGetValue(name, out string? current) && values.Exists(value => value.Name == current))
-            {
-                throw new SettingsException($"{option.Name} is the former name of --{current}. Leave one out.");
             }
 
             values.Add((name, text));

@@ -4,14 +4,14 @@ using RaftStore.Kv;
 
 namespace RaftStore.Integration.Upgrade;
 
-/// <summary>This build and an older one with a lower rules version, in one cluster. <c>OLD_RAFTSTORE</c> names the older <c>raftstore.dll</c>.</summary>
+/// <summary>This build and an older one, in one cluster. <c>OLD_RAFTSTORE</c> names the older <c>raftstore.dll</c>.</summary>
 public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly string Old = Environment.GetEnvironmentVariable("OLD_RAFTSTORE") ?? "";
     private static readonly string New = ServerProgram.DllPath;
 
-    // Frequent snapshots and no retained log make each build load the other's snapshots. The older build knows only the flag's former name.
-    private readonly TestCluster _cluster = new(3, "--snapshot-log-size", "256KiB", "--kept-log-size", "0");
+    // Frequent snapshots and no retained log make each build load the other's snapshots.
+    private readonly TestCluster _cluster = new(3, "--snapshot-log-size", "256KiB", "--log-retention-size", "0");
 
     private IReadOnlyList<TestNode> Nodes => _cluster.Nodes;
 
@@ -22,13 +22,14 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     {
         await StartAsync(Old, Old, Old);
         long oldRules = await RulesAsync(Nodes[0]);
-        Assert.InRange(oldRules, 1, (int)RulesVersion.Latest - 1);
+        Assert.InRange(oldRules, (int)RulesVersion.Oldest, (int)RulesVersion.Latest);
         using ServerProcess check = ServerProcess.StartProgram([.. Programs.Kvctl, "check", "--duration", "1h", "--rate", "600", "--clients", "16",
             "-o", "json", "--report", Path.Combine(_cluster.Directory, "report.html"), "--endpoints", Endpoints(Nodes)]);
         await WritesContinueAsync();
 
         await RollAsync(New);
-        Assert.Contains("The upgrade is not finalized", await KvctlAsync(0, Nodes, "status"), StringComparison.Ordinal);
+        string status = await KvctlAsync(0, Nodes, "status");
+        Assert.Equal(oldRules < (int)RulesVersion.Latest, status.Contains("The upgrade is not finalized", StringComparison.Ordinal));
         await RollAsync(Old);
         await RollAsync(New);
         Assert.Equal(oldRules, await RulesAsync(await _cluster.LeaderAsync()));
@@ -52,14 +53,16 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         foreach ((TestNode leader, TestNode entry) in new[] { (newer, newer), (newer, older), (older, newer) })
         {
             await LeadAsync(leader);
-            await SendNewFeaturesAsync(entry);
+            await SendVariousAsync(entry);
         }
 
         string status = await KvctlAsync(0, Nodes, "status");
         output.WriteLine(status);
-        Assert.Contains("The members run different versions", status, StringComparison.Ordinal);
-        Assert.Contains("n2 supports only version", await KvctlAsync(3, [newer], "upgrade", "finalize"), StringComparison.Ordinal);
-        Assert.Contains("older version", await KvctlAsync(3, [older], "upgrade", "finalize"), StringComparison.Ordinal);
+        if (await TestCluster.StatusNumberAsync(older, "maxRulesVersion") < (int)RulesVersion.Latest)
+        {
+            Assert.Contains("The members run different versions", status, StringComparison.Ordinal);
+            Assert.Contains("n2 supports only version", await KvctlAsync(3, [newer], "upgrade", "finalize"), StringComparison.Ordinal);
+        }
 
         // Each build joins the other through a snapshot.
         await DropOldestLogAsync();
@@ -74,9 +77,31 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
+    public async Task DirectoriesAndBackup_OfTheOlderBuild_OpenWithTheSameKeysAndRevisions()
+    {
+        await StartAsync(Old, Old, Old);
+        await SendVariousAsync(Nodes[0]);
+        string keys = await KeysAsync(Nodes[0]);
+        string backup = Path.Combine(_cluster.Directory, "backup.snap");
+        await KvctlAsync(0, Nodes, "snapshot", "save", backup);
+        await Task.WhenAll(Nodes.Select(node => node.StopAsync()));
+
+        await StartAsync(New, New, New);
+        Assert.All(await Task.WhenAll(Nodes.Select(KeysAsync)), found => Assert.Equal(keys, found));
+
+        using TestCluster restored = new(1);
+        TestNode only = restored.Nodes[0];
+        await KvctlAsync(0, Nodes, "snapshot", "restore", backup, "--data", only.DataPath, "--name", only.Name, "--peer", only.PeerAddress);
+        only.Start();
+        await restored.AllReadyAsync();
+        Assert.Equal(keys, await KeysAsync(only));
+    }
+
+    [Fact]
     public async Task OlderBuild_AfterFinalizing_IsRefusedAndHarmsNothing()
     {
         await StartAsync(Old, Old, Old);
+        Assert.SkipWhen(await TestCluster.StatusNumberAsync(Nodes[0], "maxRulesVersion") == (int)RulesVersion.Latest, "Both builds have the same rules.");
         await _cluster.PutAsync(Nodes[0], "kept", "value");
         foreach (TestNode node in Nodes)
         {
@@ -102,7 +127,10 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
     private static string Endpoints(IEnumerable<TestNode> nodes) => string.Join(',', nodes.Select(node => node.ClientAddress));
 
-    private static async Task<long> RulesAsync(TestNode node) => Math.Max(1, await TestCluster.StatusNumberAsync(node, "rulesVersion"));
+    private static Task<long> RulesAsync(TestNode node) => TestCluster.StatusNumberAsync(node, "rulesVersion");
+
+    /// <summary>The keys that the transactions wrote, with their values and revisions.</summary>
+    private static async Task<string> KeysAsync(TestNode node) => (await node.Http.JsonAsync("/v1/kv?prefix=t/"))!.Value.GetProperty("items").GetRawText();
 
     private static async Task<string> KvctlAsync(int expectedCode, IEnumerable<TestNode> nodes, params string[] arguments)
     {
@@ -111,8 +139,8 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         return printed;
     }
 
-    /// <summary>Sends what only a newer rules version allows, and what it applies differently. Any response will do, as long as no node stops.</summary>
-    private async Task SendNewFeaturesAsync(TestNode node)
+    /// <summary>Sends many kinds of request. Add those that a new rules version changes. Any response will do, as long as no node stops.</summary>
+    private async Task SendVariousAsync(TestNode node)
     {
         string longKey = new('k', 5000);
         string puts = string.Join(',', Enumerable.Range(0, 100).Select(i => $$$"""{"put":{"key":"t/{{{i}}}","value":"v"}}"""));
@@ -169,6 +197,9 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         }
 
         await AllReadyAsync();
+
+        // Commit 63842dad raises a new cluster to its rules only after the first election.
+        await HoldsAsync("the cluster has supported rules", async () => await RulesAsync(Nodes[^1]) >= (int)RulesVersion.Oldest);
     }
 
     /// <summary>Restarts every node with a build. While the versions are mixed, each of them leads. The last node is restarted as the leader.</summary>

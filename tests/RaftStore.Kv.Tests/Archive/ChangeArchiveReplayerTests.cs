@@ -18,7 +18,7 @@ public sealed class ChangeArchiveReplayerTests
 
     [Fact]
     public void Replay_AnyLogToAnyRevision_GivesTheKeysOfThatRevision()
-        => Step.Logs(CommandGenerators.Small.Any, Gen.Enum<RulesVersion>(), Gen.Bool).Sample(AssertEveryRevision, iter: 150, threads: 1, print: Step.Print);
+        => Step.Logs(CommandGenerators.Small.Any, Gen.Bool).Sample(AssertEveryRevision, iter: 150, threads: 1, print: Step.Print);
 
     [Fact]
     public void Replay_ToATime_StopsBeforeTheFirstLaterRevision()
@@ -98,7 +98,6 @@ public sealed class ChangeArchiveReplayerTests
     [Fact]
     public void Replay_QuotasChanged_HasTheirLimitsAndTheUsageOfTheRestoredKeys()
     {
-        Step.UpgradeTo(RulesVersion.V5).ApplyTo(_store);
         Array.ForEach([QuotaTests.Set("gone", 9), QuotaTests.Set("kept", 9), Put("kept1"), Put("new1")], command => Apply(command));
         (byte[] backup, long revision) = (SnapshotBytes.Write(_store.Current), _store.Current.Revision);
         Array.ForEach([QuotaTests.Set("gone"), QuotaTests.Set("kept", 99), Put("kept2"), Put("new2"), QuotaTests.Set("new", 1)], command => Apply(command));
@@ -112,7 +111,6 @@ public sealed class ChangeArchiveReplayerTests
     [Fact]
     public void HashOfTables_OnlyTheUsageOfAQuotaChanged_IsTheSame()
     {
-        Step.UpgradeTo(RulesVersion.V5).ApplyTo(_store);
         Apply(QuotaTests.Set("a", 9));
         UInt128 before = ChangeArchiveWriter.HashOfTables(_store.Current);
 
@@ -153,7 +151,7 @@ public sealed class ChangeArchiveReplayerTests
 
         string hex = Convert.ToHexString(Archive(1));
 
-        Assert.StartsWith("52534B5643484753" + "0100000008000000" + "0100000000000000" + "0200000000000000" + "0200000000000000" + "0300000000000000"
+        Assert.StartsWith("52534B5643484753" + "0100000009000000" + "0100000000000000" + "0200000000000000" + "0200000000000000" + "0300000000000000"
             + "0100000000000000" + "0100000000000000" + "010000000C000000" + "01000000", hex, StringComparison.Ordinal);
         Assert.EndsWith("0200000000000000" + "0300000000000000" + "0100000000000000" + "0700000000000000" + "0100000001000000"
             + "8813000000000000" + "0000000000000000" + "0000000000000000" + "6B76", hex, StringComparison.Ordinal);

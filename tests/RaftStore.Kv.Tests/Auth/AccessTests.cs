@@ -20,7 +20,6 @@ public sealed class AccessTests
 
     public AccessTests()
     {
-        Apply(new UpgradeRulesCommand(RulesVersion.Latest).Encode().ToArray());
         Apply(PutCommand.Encode("a/1"u8, "old"u8));
         Apply(PutCommand.Encode("b/1"u8, "old"u8));
         Change(isEnabled: true, Role("reads-a", "a/", KeyAccess.Read), Role("writes-a", "a/", KeyAccess.Write),

@@ -320,7 +320,7 @@ public sealed class KvCommandTests
         // Limits are replicated and checked when a command is applied; lowering one must not make an old entry unknown.
         byte[] put = [.. Convert.FromHexString("0101000001200000000000000000000000000000"), .. new byte[0x2001]];
         Assert.Null(KvCommand.Check(put));
-        Assert.Equal(KvStatus.TooLarge, new KvStore().Apply(1, 0, put).Status);
+        Assert.Equal(KvStatus.TooLarge, Bytes.Store(new KvLimits { MaxKeyBytes = 0x2000 }).Apply(1, 0, put).Status);
     }
 
     [Fact]

@@ -125,25 +125,6 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void Put_FullLease_IsRefused()
-    {
-        Grant(7, 1000);
-        for (int i = 0; i < KvLease.MaxKeys; i++)
-        {
-            Apply(PutCommand.Encode(Bytes.Numbered("k", i), [], lease: LeaseBinding.Of(7)));
-        }
-
-        Assert.Equal(KvStatus.LeaseFull, Put("one more", LeaseBinding.Of(7)).Status);
-        Assert.Equal(KvStatus.Done, Apply(PutCommand.Encode(Bytes.Numbered("k", 5), "again"u8, lease: LeaseBinding.Of(7))).Status);
-        KvOperations puts = new();
-        puts.Put(new PutCommand("x"u8, "1"u8));
-        puts.Put(new PutCommand("y"u8, "1"u8, lease: LeaseBinding.Of(7)));
-        Assert.Equal(KvStatus.LeaseFull, Apply(new KvTransaction([], puts, new KvOperations()).Encode().Span).Status);
-        Assert.Equal(KvLease.MaxKeys, Current().KeyCount);
-        Assert.Equal(KvLease.MaxKeys, Apply(new RevokeLeaseCommand(7).Encode().Span).Deleted);
-    }
-
-    [Fact]
     public void Transaction_OneLeaseMissing_AppliesNothing()
     {
         KvOperations puts = new();
@@ -201,7 +182,7 @@ public sealed class LeaseTests
     public void Quota_Full_RefusesLeases()
     {
         Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 1 << 20)]));
-        Apply(PutCommand.Encode("big"u8, new byte[(1 << 20) - 10]));
+        Apply(PutCommand.Encode("big"u8, new byte[(1 << 20) - 10 - KvLimits.VersionOverheadBytes]));
 
         Assert.Equal(KvStatus.QuotaReached, Grant(0, 1000).Status);
     }

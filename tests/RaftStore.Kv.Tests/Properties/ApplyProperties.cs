@@ -18,7 +18,7 @@ public sealed class ApplyProperties
     public void Generators_EveryKindOfCommand_IsExecuted()
     {
         SortedSet<byte> missing = [.. Enumerable.Range(0, 256).Select(kind => (byte)kind).Where(kind => CommandRegistry.Find([kind]) is not null)];
-        foreach (Step[] log in Step.Logs(Commands.Any, Gen.Const(RulesVersion.Latest), Gen.Const(false)).Array[1000].Single())
+        foreach (Step[] log in Step.Logs(Commands.Any, Gen.Const(false)).Array[1000].Single())
         {
             KvStore store = new();
             missing.ExceptWith([.. log.Where(step => step.ApplyTo(store).Status == KvStatus.Done).SelectMany(step => KindsIn(step.Command))]);
@@ -29,7 +29,7 @@ public sealed class ApplyProperties
 
     [Fact]
     public void Apply_AnyLog_GivesTheSameOnANodeThatRestarts()
-        => Step.Logs(Commands.Any, Gen.Enum<RulesVersion>(), Gen.Bool).Sample(AssertSameOnTwoNodes, iter: 6000, threads: 1, print: Step.Print);
+        => Step.Logs(Commands.Any, Gen.Bool).Sample(AssertSameOnTwoNodes, iter: 6000, threads: 1, print: Step.Print);
 
     // The property above found this case, but does not draw it in every run.
     [Fact]
@@ -45,30 +45,26 @@ public sealed class ApplyProperties
         byte[][] puts = [.. keys.Select(key => PutCommand.Encode(Bytes.Of(key), new byte[key.Length > 1 ? HardLimits.MaxValueBytes : 0]))];
         KvLimits limits = new() { MaxValueBytes = HardLimits.MaxValueBytes, HistoryAgeMs = 0, MinHistoryRevisions = 0 };
         CommandGenerators commands = new(Gen.OneOf("a", "b", "c", "d").Select(Bytes.Of), Gen.Const(Array.Empty<byte>()));
-        foreach (RulesVersion rules in Enum.GetValues<RulesVersion>().Distinct())
-        {
-            KvStore store = Bytes.Store(limits);
-            Step.UpgradeTo(rules).ApplyTo(store);
-            commands.Batch.Sample(
-                transaction =>
+        KvStore store = Bytes.Store(limits);
+        commands.Batch.Sample(
+            transaction =>
+            {
+                foreach (byte[] put in puts.Where((_, i) => !store.Current.TryGet(Bytes.Of(keys[i]), store.Current.Revision, out KvItem _)))
                 {
-                    foreach (byte[] put in puts.Where((_, i) => !store.Current.TryGet(Bytes.Of(keys[i]), store.Current.Revision, out KvItem _)))
-                    {
-                        new Step(put).ApplyTo(store);
-                    }
+                    new Step(put).ApplyTo(store);
+                }
 
-                    KvResult result = new Step(IdempotentCommand.Encode("key", transaction).ToArray(), IdempotentCommand.RememberedMs).ApplyTo(store);
-                    Assert.True(rules == RulesVersion.V1 || result.EncodedBytes <= KvResult.MaxBytes, $"the result has {result.EncodedBytes} bytes");
-                },
-                iter: rules == RulesVersion.V1 ? 5 : 80, threads: 1, print: Convert.ToHexString);
-        }
+                KvResult result = new Step(IdempotentCommand.Encode("key", transaction).ToArray(), IdempotentCommand.RememberedMs).ApplyTo(store);
+                Assert.True(result.EncodedBytes <= KvResult.MaxBytes, $"the result has {result.EncodedBytes} bytes");
+            },
+            iter: 80, threads: 1, print: Convert.ToHexString);
     }
 
     [Fact]
     public void Apply_AnyRequest_ChangesAndRevealsOnlyPermittedKeys()
     {
         Gen<byte[]> commands = Gen.OneOf(Commands.Any, CommandGenerators.Guarded(Commands.Coordination));
-        Step.Logs(commands, Gen.Const(RulesVersion.Latest), Gen.Const(true)).Sample(
+        Step.Logs(commands, Gen.Const(true)).Sample(
             log =>
             {
                 KvStore store = new();

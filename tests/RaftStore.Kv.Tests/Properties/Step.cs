@@ -11,18 +11,15 @@ namespace RaftStore.Kv.Tests.Properties;
 /// <param name="After">What a second node does after it.</param>
 internal sealed record Step(byte[] Command, long ElapsedMs = 0, NodeEvent After = NodeEvent.None)
 {
-    /// <summary>Logs of these commands, after two entries that choose the rules and whether permissions are checked.</summary>
-    internal static Gen<Step[]> Logs(Gen<byte[]> commands, Gen<RulesVersion> rules, Gen<bool> checksPermissions) => Gen.Select(
-        rules,
+    /// <summary>Logs of these commands, after an entry that chooses whether permissions are checked.</summary>
+    internal static Gen<Step[]> Logs(Gen<byte[]> commands, Gen<bool> checksPermissions) => Gen.Select(
         checksPermissions,
         Gen.Select(
             commands,
             Gen.Frequency((20, 0L), (5, 1), (5, KvLease.MinTtlMs), (3, IdempotentCommand.RememberedMs), (1, KvLease.MaxTtlMs)),
             Gen.Frequency((8, NodeEvent.None), (1, NodeEvent.Snapshot), (1, NodeEvent.Restart)),
             (command, elapsedMs, after) => new Step(command, elapsedMs, after)).Array[1, 60],
-        Step[] (version, isEnabled, steps) => [UpgradeTo(version), new Step(isEnabled ? CommandGenerators.EnableAuth : []), .. steps]);
-
-    internal static Step UpgradeTo(RulesVersion rules) => new(rules == RulesVersion.V1 ? [] : CommandGenerators.Encode(new UpgradeRulesCommand(rules)));
+        Step[] (isEnabled, steps) => [new Step(isEnabled ? CommandGenerators.EnableAuth : []), .. steps]);
 
     internal static string Print(Step[] log) => string.Concat(log.Select(step
         => $"\n+{step.ElapsedMs} ms, {step.Command.Length} bytes {Convert.ToHexString([.. step.Command.Take(120)])}, then {step.After}"));

@@ -23,7 +23,7 @@ public sealed class KvSnapshotTests
         + "0800000000000000" + "0800000000000000" + "0100000000000000" + "0000000000000000" + "AF00000000000000" + "01000000" + "00000000" + "34"
         + "01000000" + "02000000" + "63"
         + "0600000000000000" + "0600000000000000" + "0100000000000000" + "0000000000000000" + "7D00000000000000" + "05000000" + "00000000" + "7468726565"
-        + "0000000000000000" + "0700000000000000" + "0000000000000000" + "0000000000000000" + "9600000000000000" + "00000000" + "00000000";
+        + "0000000000000000" + "0700000000000000" + "0000000000000000" + "0000000000000000" + "9600000000000000" + "00000000" + "01000000";
 
     // Revision and compacted revision; applied index, cluster time, keys, stored bytes.
     private const string GoldenRevisions = "0800000000000000" + "0500000000000000";
@@ -32,11 +32,13 @@ public sealed class KvSnapshotTests
     // The settings table: quota, key and value size, keys per range, age of history, its percentage and its revisions; whether it is read-only.
     private const string GoldenSettings =
         "01000000" + "00000000" + "0800000000000000"
-        + "0C000000" + "01000000" + "0000000002000000" + "0C000000" + "02000000" + "0010000000000000" + "0C000000" + "03000000" + "0000100000000000"
-        + "0C000000" + "04000000" + "1027000000000000" + "0C000000" + "05000000" + "6400000000000000" + "0C000000" + "06000000" + "1900000000000000"
+        + "0C000000" + "01000000" + "0000000000000010" + "0C000000" + "02000000" + "0000010000000000" + "0C000000" + "03000000" + "0000180000000000"
+        + "0C000000" + "04000000" + "0000000000000010" + "0C000000" + "05000000" + "6400000000000000" + "0C000000" + "06000000" + "1900000000000000"
         + "0C000000" + "07000000" + "0100000000000000" + "0C000000" + "08000000" + "0000000000000000";
 
-    private const int KeysAt = 112 + 16 + (8 * 16);
+    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "05000000";
+
+    private const int KeysAt = 112 + 16 + (8 * 16) + 16 + 8;
 
     [Theory]
     [InlineData("a", "1")]
@@ -66,12 +68,13 @@ public sealed class KvSnapshotTests
     {
         const string Golden =
             // magic, format
-            "52534B56534E4150" + "03000000" + "01000000" + GoldenRevisions
+            "52534B56534E4150" + "03000000" + "02000000" + GoldenRevisions
             // dropped revision, events owed
             + "0500000000000000" + "0000000000000000" + GoldenNumbers
             // hash over the tables, state hash
-            + "EB6E6479BDCED5F9698B2CCDDEDD0A22" + "F0FAC4BC7C1DC6266719B8884478C8E8"
+            + "531B81721B3CCCB3BC5BE2C3E2B4042F" + "B798B04EBDF576475E6A7F0B62D595A5"
             + GoldenSettings
+            + GoldenRules
             + GoldenKeys;
         Assert.Equal(Golden, Convert.ToHexString(Write(SmallStore().Current)));
     }

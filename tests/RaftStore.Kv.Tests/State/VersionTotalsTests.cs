@@ -32,9 +32,9 @@ public sealed class VersionTotalsTests
         VersionTotals totals = default;
         totals.Add(first, replacedBytes: 0);
         totals.Add(second, replacedBytes: 2);
-        Assert.Equal((3 + 80, 2 + 80, 2 + 128), (totals.LiveCost, totals.HistoryCost, totals.HistoryCostBeforeV3));
+        Assert.Equal((3 + 80, 2 + 80), (totals.LiveCost, totals.HistoryCost));
         totals.Add(tombstone, replacedBytes: 3);
-        Assert.Equal((0, 5 + 160 + 48, 6 + 384), (totals.LiveCost, totals.HistoryCost, totals.HistoryCostBeforeV3));
+        Assert.Equal((0, 5 + 160 + 48), (totals.LiveCost, totals.HistoryCost));
         totals.Remove(tombstone);
         totals.Remove(first);
         totals.Remove(second);

@@ -9,6 +9,8 @@ internal sealed class NaiveStore(KvLimits limits)
     private readonly SortedDictionary<byte[], List<NaiveVersion>> _keys = new(Bytes.Order);
     private readonly List<NaiveVersion> _all = [];
     private long _elapsedMs;
+    private long _usedBytesBefore;
+    private bool _isZeroCompacted;
 
     /// <summary>The revision before the transaction that is being executed.</summary>
     private long? _beforeTransaction;
@@ -33,11 +35,16 @@ internal sealed class NaiveStore(KvLimits limits)
     internal CompactionBlocker CompactionBlocker =>
         _all.Find(version => version.ModRevision > DroppedRevision) is not { } oldest ? CompactionBlocker.Nothing
         : MayDrop(oldest) ? CompactionBlocker.Entries
-        : Revision - oldest.ModRevision >= limits.MinHistoryRevisions ? CompactionBlocker.Time
+        : Revision - oldest.ModRevision >= limits.MinHistoryRevisions && limits.HistoryAgeMs != KvLimits.None ? CompactionBlocker.Time
         : CompactionBlocker.Nothing;
 
-    internal long HistoryBytes =>
-        Retained().Where(version => LiveAt(version.Key, Revision) != version).Sum(version => (long)version.StoredBytes + 128);
+    /// <summary>A tombstone counts until its revision is dropped, and a value until the revision that replaced it is dropped.</summary>
+    internal long HistoryBytes => _keys.Values.Sum(versions => versions.Zip(versions.Skip(1)).Where(pair => pair.Second.ModRevision > DroppedRevision)
+        .Sum(pair => (pair.First.IsTombstone ? 0L : pair.First.StoredBytes + 80) + (pair.Second.IsTombstone ? 48 : 0)));
+
+    private long LiveBytes => _keys.Values.Sum(versions => versions[^1].IsTombstone ? 0 : versions[^1].StoredBytes + 80L);
+
+    private bool IsHistoryTooLarge => HistoryBytes > Math.Min(limits.MaxHistoryBytes, Math.Max(0, limits.QuotaBytes - LiveBytes));
 
     /// <summary>The versions that must still exist: everything after the dropped revision, and each key's version at that revision.</summary>
     internal IEnumerable<NaiveVersion> Retained() =>
@@ -73,7 +80,7 @@ internal sealed class NaiveStore(KvLimits limits)
             return KvStatus.ConditionFailed;
         }
 
-        if (_beforeTransaction is null && StoredBytes + key.Length + value.Length > limits.QuotaBytes)
+        if (_beforeTransaction is null && !Fits(GrowthOf(key, key.Length + value.Length)))
         {
             return KvStatus.QuotaReached;
         }
@@ -120,20 +127,15 @@ internal sealed class NaiveStore(KvLimits limits)
     {
         // All comparisons see the state before the transaction, so the operations can be listed before any of them is executed.
         List<NaiveOperation> operations = [.. Chosen(transaction)];
-        int putBytes = operations.Sum(operation => operation.PutBytes);
-        if (putBytes > 0 && StoredBytes + putBytes > limits.QuotaBytes)
+        if (!Fits(operations.Sum(operation => operation.PutKey is { } key ? GrowthOf(key, operation.PutBytes) : 0)))
         {
             return KvStatus.QuotaReached;
         }
 
         KvStatus status = transaction.Compares.All(holds => holds(this)) ? KvStatus.Done : KvStatus.ComparisonFailed;
-        int count = _all.Count;
         _beforeTransaction = Revision;
         operations.ForEach(operation => operation.Do!(this));
         _beforeTransaction = null;
-
-        // The events of one revision are in the order of their keys.
-        _all.Sort(count, _all.Count - count, Comparer<NaiveVersion>.Create((left, right) => Bytes.Order.Compare(left.Key, right.Key)));
         return status;
     }
 
@@ -145,6 +147,12 @@ internal sealed class NaiveStore(KvLimits limits)
         if (revision > Revision)
         {
             return KvStatus.FutureRevision;
+        }
+
+        if (revision == 0 && CompactedRevision == 0 && !_isZeroCompacted)
+        {
+            _isZeroCompacted = true;
+            return KvStatus.Done;
         }
 
         if (revision <= CompactedRevision)
@@ -160,22 +168,23 @@ internal sealed class NaiveStore(KvLimits limits)
     {
         _elapsedMs = clusterTimeMs - ClusterTimeMs;
         ClusterTimeMs = clusterTimeMs;
+        _usedBytesBefore = LiveBytes + HistoryBytes;
     }
 
     /// <summary>Applies the rule for dropping history.</summary>
     internal void EndEntry(int eventsOfEntry)
     {
-        long share = eventsOfEntry + 1 + (32 * Math.Min(32, _elapsedMs)) - OwedTrims;
-        while (share > 0 && _all.Find(version => version.ModRevision > DroppedRevision) is { } oldest)
+        long share = (16 * (eventsOfEntry + 1 + (32 * Math.Min(32, _elapsedMs)))) - OwedTrims;
+        while (_all.Find(version => version.ModRevision > DroppedRevision) is { } oldest)
         {
-            if (!MayDrop(oldest))
+            if (!(share > 0 && MayDrop(oldest)) && !(IsHistoryTooLarge && LiveBytes + HistoryBytes > _usedBytesBefore))
             {
                 break;
             }
 
             DroppedRevision = oldest.ModRevision;
             CompactedRevision = Math.Max(CompactedRevision, DroppedRevision);
-            share -= _all.Count(version => version.ModRevision == DroppedRevision);
+            share -= _all.Where(version => version.ModRevision == DroppedRevision).Sum(version => version.Version == 1 ? 1 : 16);
         }
 
         OwedTrims = Math.Max(0, -share);
@@ -185,13 +194,17 @@ internal sealed class NaiveStore(KvLimits limits)
         (transaction.Compares.All(holds => holds(this)) ? transaction.Success : transaction.Failure)
         .SelectMany(operation => operation.Nested is { } nested ? Chosen(nested) : [operation]);
 
+    private long GrowthOf(byte[] key, int bytes) => LiveAt(key, Revision) is { } live ? bytes - live.StoredBytes : bytes + 80;
+
+    private bool Fits(long growthBytes) => growthBytes <= 0 || LiveBytes + growthBytes <= limits.QuotaBytes;
+
     private void BeginRevision() => Revision = (_beforeTransaction ?? Revision) + 1;
 
     private bool MayDrop(NaiveVersion oldest)
     {
         bool enoughAfterIt = Revision - oldest.ModRevision >= limits.MinHistoryRevisions;
         bool tooOld = ClusterTimeMs - oldest.ClusterTimeMs >= limits.HistoryAgeMs;
-        return oldest.ModRevision <= CompactedRevision || (enoughAfterIt && (tooOld || HistoryBytes > limits.MaxHistoryBytes));
+        return oldest.ModRevision <= CompactedRevision || (enoughAfterIt && tooOld) || IsHistoryTooLarge;
     }
 
     private static bool IsInside(KeyRange range, byte[] key) =>

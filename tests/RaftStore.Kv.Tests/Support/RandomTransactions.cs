@@ -12,7 +12,8 @@ internal sealed record NaiveTransaction(
 /// <param name="PutBytes">Bytes of the key and the value that it puts.</param>
 /// <param name="Do">Carries it out; null for a nested transaction.</param>
 /// <param name="Nested">The nested transaction, if it is one.</param>
-internal sealed record NaiveOperation(int PutBytes, Action<NaiveStore>? Do, NaiveTransaction? Nested = null);
+/// <param name="PutKey">The key that it puts, if it is a put.</param>
+internal sealed record NaiveOperation(int PutBytes, Action<NaiveStore>? Do, NaiveTransaction? Nested = null, byte[]? PutKey = null);
 
 /// <summary>Makes random transactions: comparisons of every kind that hold about half of the time, and operations that often meet at the same keys.</summary>
 internal sealed class RandomTransactions(Random random, Func<byte[]> nextKey, Func<KeyRange> nextRange)
@@ -79,7 +80,7 @@ internal sealed class RandomTransactions(Random random, Func<byte[]> nextKey, Fu
                 default:
                     byte[] value = Bytes.Random(random, 0, 40);
                     operations.Put(new PutCommand(key, value));
-                    naive.Add(new NaiveOperation(key.Length + value.Length, store => store.Put(key, value, KvCondition.None)));
+                    naive.Add(new NaiveOperation(key.Length + value.Length, store => store.Put(key, value, KvCondition.None), PutKey: key));
                     break;
             }
         }

@@ -13,8 +13,6 @@ public sealed class QuotaTests : IDisposable
 {
     private readonly KvStore _store = new();
 
-    public QuotaTests() => Step.UpgradeTo(RulesVersion.V5).ApplyTo(_store);
-
     public void Dispose() => _store.Dispose();
 
     [Fact]
@@ -32,7 +30,7 @@ public sealed class QuotaTests : IDisposable
         Gen<byte[]> commands = Gen.Frequency((2, CommandGenerators.Quota), (3, operation), (4, transaction), (1, CommandGenerators.Small.Any));
         int refusals = 0;
 
-        Step.Logs(commands, Gen.Const(RulesVersion.V5), Gen.Const(false)).Sample(Check, iter: 200, threads: 1, print: Step.Print);
+        Step.Logs(commands, Gen.Const(false)).Sample(Check, iter: 200, threads: 1, print: Step.Print);
 
         Assert.InRange(refusals, 100, int.MaxValue);
 
@@ -119,14 +117,10 @@ public sealed class QuotaTests : IDisposable
     }
 
     [Fact]
-    public void Set_OlderRulesOrNoAdministrator_IsRefused()
+    public void Set_NoAdministrator_IsRefused()
     {
-        using KvStore old = new();
-        Step.UpgradeTo(RulesVersion.V4).ApplyTo(old);
         Succeed(CommandGenerators.EnableAuth);
 
-        Assert.Equal(RulesVersion.V5, KvCommand.RulesFor(Set("a", 1)));
-        Assert.Equal(KvStatus.TooManyQuotas, new Step(Set("a", 1)).ApplyTo(old).Status);
         Assert.Equal(KvStatus.Forbidden, new Step(AuthorizedCommand.Encode(3, Set("a")).ToArray()).ApplyTo(_store).Status);
     }
 

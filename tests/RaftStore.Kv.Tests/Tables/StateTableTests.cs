@@ -15,7 +15,7 @@ public sealed class StateTableTests
 
     public StateTableTests()
     {
-        _state = new KvState(new KvLimits { QuotaBytes = 100 }, new StateTableSet(_notes));
+        _state = new KvState(new KvLimits { QuotaBytes = 100 + KvLimits.VersionOverheadBytes }, new StateTableSet(_notes));
         _store = new KvStore(_state);
     }
 

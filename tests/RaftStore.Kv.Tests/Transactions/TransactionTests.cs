@@ -16,7 +16,6 @@ public sealed class TransactionTests
     {
         Random random = new(31);
         KvStore store = Bytes.Store(new KvLimits { HistoryPercent = 0, MinHistoryRevisions = 0 });
-        Step.UpgradeTo(RulesVersion.Latest).ApplyTo(store);
         SortedDictionary<int, long> versions = [];
         for (int round = 0; round < 300; round++)
         {
@@ -61,7 +60,7 @@ public sealed class TransactionTests
         Assert.Equal("old", Bytes.Text(result.Parts[3].Previous!.Value.Value));
         Assert.Equal(["a="], ItemsOf(result.Parts[4]));
         Assert.Equal(2, result.Parts[4].Deleted);
-        Assert.Equal(["a", "b", "c"], _store.Current.ChangesAfter(2).Select(change => Bytes.Text(change.Key)));
+        Assert.Equal(["c", "a", "b"], _store.Current.ChangesAfter(2).Select(change => Bytes.Text(change.Key)));
         Assert.All(_store.Current.ChangesAfter(2), change => Assert.Equal(3, change.ModRevision));
     }
 
@@ -229,7 +228,7 @@ public sealed class TransactionTests
     [Fact]
     public void Quota_ReachedByItsOwnDelete_TransactionStillCompletes()
     {
-        KvStore store = Bytes.Store(new KvLimits { QuotaBytes = 10 });
+        KvStore store = Bytes.Store(new KvLimits { QuotaBytes = 10 + (2 * KvLimits.VersionOverheadBytes) });
         store.Apply(1, 0, PutCommand.Encode(Bytes.Of("a"), Bytes.Of("1")));
         KvOperations success = new();
         success.Delete(new DeleteCommand("a"u8));
@@ -345,6 +344,7 @@ public sealed class TransactionTests
     [Fact]
     public void Reads_OfTooManyKeys_AreRefusedBeforeAnythingChanges()
     {
+        _store.Apply(++_index, 0, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("rangeKeysMax")!, HardLimits.MaxRangeKeys)]));
         for (int i = 0; i < HardLimits.MaxRangeKeys; i++)
         {
             _store.Apply(++_index, 0, PutCommand.Encode(Bytes.Numbered("k", i), default));
@@ -352,7 +352,7 @@ public sealed class TransactionTests
 
         _store.Publish();
 
-        Assert.Equal(HardLimits.MaxRangeKeys, Do(ReadingAll(times: 1)).Parts[0].Parts.Count);
+        Assert.Equal(HardLimits.MaxRangeKeys, ItemsOf(Do(ReadingAll(times: 1)).Parts[0]).Count());
         Assert.Equal((KvStatus.RangeTooLarge, 1L + HardLimits.MaxRangeKeys), (Do(ReadingAll(times: 2)).Status, _store.Current.Revision));
         Assert.Equal(KvStatus.RangeTooLarge, _store.Current.Read(ReadingAll(times: 2)).Status);
     }
@@ -362,10 +362,22 @@ public sealed class TransactionTests
     {
         Put("k", new string('x', 1_000_000));
 
-        KvResult fits = Do(ReadingAll(times: 16));
+        KvResult refused = Do(DeletingWithPrevious(times: 17));
+        KvResult fits = Do(DeletingWithPrevious(times: 16));
 
+        Assert.Equal(KvStatus.RangeTooLarge, refused.Status);
         Assert.Equal((KvStatus.Done, 16), (fits.Status, fits.Parts.Count));
-        Assert.Equal(KvStatus.RangeTooLarge, Do(ReadingAll(times: 17)).Status);
+
+        static KvTransaction DeletingWithPrevious(int times)
+        {
+            KvOperations success = new();
+            for (int i = 0; i < times; i++)
+            {
+                success.Delete(new DeleteCommand("k"u8, wantsPrevious: true));
+            }
+
+            return new KvTransaction([], success, new KvOperations());
+        }
     }
 
     [Fact]
@@ -385,7 +397,7 @@ public sealed class TransactionTests
         KvResult result = Do(new KvTransaction([], success, new KvOperations()));
 
         Assert.Equal(KvStatus.Done, result.Status);
-        Assert.All(result.Parts.Skip(64), read => Assert.Single(read.Parts));
+        Assert.All(result.Parts.Skip(64), read => Assert.Single(ItemsOf(read)));
     }
 
     [Fact]
@@ -418,8 +430,9 @@ public sealed class TransactionTests
         return new KvTransaction([], success, new KvOperations());
     }
 
-    private static IEnumerable<string> ItemsOf(KvResult read)
-        => read.Parts.Select(part => Bytes.Text(part.Previous!.Value.Key) + "=" + Bytes.Text(part.Previous.Value.Value));
+    private IEnumerable<string> ItemsOf(KvResult read)
+        => (read.Deferred is { } query ? _store.Current.Query(query).Items : read.Parts.Select(part => part.Previous!.Value))
+            .Select(item => $"{Bytes.Text(item.Key)}={Bytes.Text(item.Value)}");
 
     private bool Holds(KvCompare compare) => Do(new KvTransaction([compare], new KvOperations(), new KvOperations())).Status == KvStatus.Done;
 

@@ -1,5 +1,3 @@
-using RaftStore.Kv;
-using RaftStore.Kv.Commands;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
@@ -33,20 +31,6 @@ public sealed class PlacementPublisherTests
         }
 
         Assert.Equal(1, ConfigurationCodec.Encode(cluster[1].Status.AppliedConfiguration)[0]);
-    }
-
-    [Fact]
-    public void Upgrade_Finalized_PublishesOnlyThen()
-    {
-        TestCluster cluster = new(3, options => options with { Placement = new("a"), BootstrapRulesVersion = RulesVersion.V4 });
-        TestNode leader = cluster.RunUntilLeader();
-        MemberUpdate early = new(leader.Id, null, null, null) { Placement = new("a") };
-
-        Assert.Equal(AdminResult.TimedOut, cluster.Await(leader.Replica.ChangeMembershipAsync(early, cluster.NowMs + 3000)).Result);
-        Assert.Equal(0, leader.Replica.Core.ConfigurationIndex);
-
-        cluster.Await(leader.Replica.WriteAsync(new UpgradeRulesCommand(RulesVersion.V5).Encode(), cluster.NowMs + 3000));
-        cluster.RunUntil(() => leader.Status.AppliedConfiguration.Members.All(member => member.Zone == "a"), "all zones");
     }
 
     [Fact]

@@ -1,4 +1,3 @@
-using RaftStore.Kv;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
@@ -59,7 +58,7 @@ public sealed class ReadReplicaTests
 
     private static TestNode Join(TestCluster cluster)
     {
-        cluster.RunUntil(() => cluster.Leader.Replica.View!.Rules >= RulesVersion.V5, "the cluster can have read replicas");
+        cluster.RunUntil(() => cluster.Leader.Replica.View!.AppliedIndex > 0, "the leader has committed an entry");
         NodeId id = cluster.Leader.Status.Configuration.NextId;
         LearnerAddition addition = new($"n{id}", $"peer{id}:1", "", AutoPromote: true, NodeId.None, Instance: id.Value) { IsReadReplica = true };
         Assert.Equal(AdminResult.Done, cluster.Await(cluster.Leader.Replica.ChangeMembershipAsync(addition, cluster.NowMs + 5000)).Result);

@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Recovery;
 using RaftStore.Node.Tests.Harness;
@@ -48,7 +49,7 @@ public sealed class NodeRecoveryTests
         ReadOnlyMemory<byte> put = PutCommand.Encode("a"u8, new byte[60]);
         EntryBatch[] batches =
         [
-            EntryBatch.Seal(new EntryId(1, 1), clusterTimeMs: 10, EntryKind.Command, [put]),
+            EntryBatch.Seal(new EntryId(1, 1), clusterTimeMs: 10, EntryKind.Command, [new UpgradeRulesCommand(RulesVersion.Latest).Encode()]),
             EntryBatch.Seal(new EntryId(2, 1), clusterTimeMs: 20, EntryKind.Configuration, [ConfigurationCodec.Encode(grown)]),
             EntryBatch.Seal(new EntryId(3, 2), clusterTimeMs: 30, EntryKind.Command, [put]),
             EntryBatch.Seal(new EntryId(4, 2), clusterTimeMs: 40, EntryKind.Command, [put]),

@@ -82,7 +82,8 @@ public sealed class QuorumLossRecoveryTests
             EntryBatch[] batches =
             [
                 EntryBatch.Seal(new EntryId(1, 1), clusterTimeMs: 0, EntryKind.Configuration, [ConfigurationCodec.Encode(grown)]),
-                EntryBatch.Seal(new EntryId(2, 1), clusterTimeMs: 5, EntryKind.Command, [PutCommand.Encode("a"u8, "1"u8)]),
+                EntryBatch.Seal(new EntryId(2, 1), clusterTimeMs: 0, EntryKind.Command, [new UpgradeRulesCommand(RulesVersion.Latest).Encode()]),
+                EntryBatch.Seal(new EntryId(3, 1), clusterTimeMs: 5, EntryKind.Command, [PutCommand.Encode("a"u8, "1"u8)]),
             ];
             log.Append(new PersistRequest { Token = new PersistToken(1), HardState = new HardState(1, initial.Id), Batches = batches, CommitIndex = 1 });
             log.Sync();
@@ -92,7 +93,7 @@ public sealed class QuorumLossRecoveryTests
 
         Assert.Equal(["n1", "n2", "n3"], state.Members.Members.Select(member => member.Name));
         Assert.False(state.Members.IsSoleVoter(initial.Id));
-        Assert.Equal((new EntryId(2, 1), 1L, 1L, 2L), (state.Last, state.CommitIndex, state.CommittedRevision, state.Store.Current.Revision));
+        Assert.Equal((new EntryId(3, 1), 1L, 1L, 2L), (state.Last, state.CommitIndex, state.CommittedRevision, state.Store.Current.Revision));
     }
 
     [Fact]

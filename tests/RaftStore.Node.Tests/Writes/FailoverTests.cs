@@ -1,4 +1,3 @@
-using RaftStore.Kv;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
@@ -47,9 +46,9 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public void Write_LeaderDiesBeforeRulesVersion5_IsUnknown()
+    public void Write_LeaderDiesAndTheLogCannotTell_IsUnknown()
     {
-        TestCluster cluster = new(3, options => options with { MaxRulesVersion = RulesVersion.V4, BootstrapRulesVersion = RulesVersion.V4 });
+        TestCluster cluster = new(3, options => options with { RecordsOrigins = false });
         TestNode leader = cluster.RunUntilLeader();
         TestNode origin = cluster.Followers[0];
         cluster.Filter = (from, _, _, frame) => from != leader.Id || frame[12] == (byte)FrameKind.AppendEntries;

@@ -1,4 +1,3 @@
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Tests.Harness;
@@ -138,8 +137,7 @@ public sealed class LostResponseTests
         Assert.Equal(leader, cluster.Leader);
     }
 
-    private static TestCluster WithoutOrigins() =>
-        new(3, options => options with { MaxRulesVersion = RulesVersion.V4, BootstrapRulesVersion = RulesVersion.V4 });
+    private static TestCluster WithoutOrigins() => new(3, options => options with { RecordsOrigins = false });
 
     private static (TestNode Leader, TestNode Follower) Elect(TestCluster cluster) => (cluster.RunUntilLeader(), cluster.Followers[0]);
 

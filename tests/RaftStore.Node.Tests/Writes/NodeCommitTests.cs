@@ -73,40 +73,29 @@ public sealed class NodeCommitTests
     }
 
     [Fact]
-    public void Rules_OneMemberIsOlderOrDown_RiseOnlyOnceAllSupportThem()
+    public void Rules_NewClusterWithAMemberDown_PrecedeTheFirstWrite()
     {
-        bool isOld = true;
-        TestCluster cluster = new(3, options => new NodeOptions
-        {
-            Cluster = options.Cluster,
-            Raft = options.Raft,
-            LogReserveBytes = options.LogReserveBytes,
-            MaxRulesVersion = isOld && options.Raft.Id.Value == 3 ? RulesVersion.V1 : RulesVersion.Latest,
-        });
-        cluster.RunUntilLeader();
-        cluster.Run(5000);
+        TestCluster cluster = new(3);
         cluster[3].Kill();
-        cluster.Run(10_000);
-        Assert.Equal(RulesVersion.V1, cluster.Leader.Replica.View!.Rules);
+        cluster.CreepUntil(() => cluster.LeaderOrNull is not null);
 
-        isOld = false;
-        cluster[3].Start();
-
-        cluster.RunUntil(() => cluster.Nodes.All(node => node.Replica.View?.Rules == RulesVersion.Latest), "the newest rules everywhere");
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "a", "1")).Certainty);
+        Assert.Equal(RulesVersion.Latest, cluster.Leader.Replica.View!.Rules);
     }
 
     [Fact]
-    public void Rules_ClusterOfAnOlderBuild_StayAndAnyMemberCanPoll()
+    public void Rules_MembersOfANewerBuild_StayAndAnyMemberCanPoll()
     {
-        TestCluster cluster = new(3, options => options with { BootstrapRulesVersion = RulesVersion.V2 });
+        const RulesVersion Newer = RulesVersion.Latest + 1;
+        TestCluster cluster = new(3, options => options with { MaxRulesVersion = Newer });
         cluster.RunUntilLeader();
         cluster.Run(10_000);
-        Assert.Equal(RulesVersion.V2, cluster.Leader.Replica.View!.Rules);
+        Assert.Equal(RulesVersion.Latest, cluster.Leader.Replica.View!.Rules);
         IReadOnlyList<TestNode> followers = cluster.Followers;
         followers[1].Kill();
 
         var supported = cluster.Await(followers[0].Replica.PollRulesAsync())!;
 
-        Assert.Equal([RulesVersion.Latest, RulesVersion.Latest], supported.Values);
+        Assert.Equal([Newer, Newer], supported.Values);
     }
 }

@@ -67,7 +67,7 @@ internal sealed class InMemoryCluster
     /// <summary>Gives the delay that the network adds to a message, in milliseconds.</summary>
     public Func<Message, int>? ExtraDelayMs { get; set; }
 
-    /// <summary>Whether the nodes probe each other, as they do from rules version 5 on.</summary>
+    /// <summary>Whether the nodes probe each other, as they do in a server.</summary>
     public bool MeasuresRoundTrips { get; set; }
 
     public long MessagesSent { get; private set; }

@@ -38,7 +38,6 @@ public sealed class FlagReferenceTests
             $"Default: {flag.Default}",
             flag.Range.Length > 0 ? $"Range: {flag.Range}" : null,
             $"Environment: `{SettingSources.EnvironmentName(flag.Name)}`",
-            .. FlagSet.Renamed.Where(renamed => renamed.Value == flag.Name).Select(renamed => $"Former name, which still works: `--{renamed.Key}`"),
         ];
         return $"\n## `{$"--{flag.Name} {flag.Placeholder}".TrimEnd()}`\n\n{flag.Description.Replace(". ", ".\n", StringComparison.Ordinal)}\n\n"
             + string.Concat(facts.OfType<string>().Select(fact => $"- {fact}\n"));

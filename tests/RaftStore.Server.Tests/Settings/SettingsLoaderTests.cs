@@ -92,25 +92,13 @@ public sealed class SettingsLoaderTests : IDisposable
     }
 
     [Fact]
-    public void Load_FormerNames_StillWork()
-    {
-        ServerSettings settings = Load(
-            "--heartbeat", "20ms", "--election-timeout-lower", "1m", "--election-timeout-upper", "3m", "--kept-log-size", "5", "--value-limit", "7");
-
-        Assert.Equal((20, 60_000, 180_000, 5L, 7),
-            (settings.HeartbeatMs, settings.MinElectionTimeoutMs, settings.MaxElectionTimeoutMs, settings.KeptLogBytes, settings.MaxValueBytes));
-        Assert.Equal(20, Load(["--heartbeat", "20ms"], new() { ["RAFTSTORE_HEARTBEAT_INTERVAL"] = "30ms" }, Missing).HeartbeatMs);
-        Assert.Throws<SettingsException>(() => Load("--heartbeat", "20ms", "--heartbeat-interval", "30ms"));
-    }
-
-    [Fact]
     public void Load_FlagEnvironmentAndFile_FlagWinsThenEnvironment()
     {
         string file = Write("""
-            {"name": "file", "heartbeat": "11ms", "rate-limit": 5, "insecure": true, "listen": ["http://127.0.0.1:1", "http://127.0.0.1:2"],
+            {"name": "file", "heartbeat-interval": "11ms", "rate-limit": 5, "insecure": true, "listen": ["http://127.0.0.1:1", "http://127.0.0.1:2"],
             "Logging": {"LogLevel": {"Default": "Warning"}}}
             """);
-        Dictionary<string, string> environment = new() { ["RAFTSTORE_NAME"] = "environment", ["RAFTSTORE_HEARTBEAT"] = "12ms", ["HOME"] = "/root" };
+        Dictionary<string, string> environment = new() { ["RAFTSTORE_NAME"] = "environment", ["RAFTSTORE_HEARTBEAT_INTERVAL"] = "12ms", ["HOME"] = "/root" };
 
         ServerSettings settings = Load(["--name", "flag"], environment, file);
 
@@ -248,8 +236,8 @@ public sealed class SettingsLoaderTests : IDisposable
 
     [Theory]
     [InlineData("RAFTSTORE_HARTBEAT", "1s", "RAFTSTORE_HARTBEAT")]
-    [InlineData("RAFTSTORE_HEARTBEAT", "fast", "RAFTSTORE_HEARTBEAT 'fast'")]
-    [InlineData("RAFTSTORE_HEARTBEAT", "", "RAFTSTORE_HEARTBEAT is empty")]
+    [InlineData("RAFTSTORE_HEARTBEAT_INTERVAL", "fast", "RAFTSTORE_HEARTBEAT_INTERVAL 'fast'")]
+    [InlineData("RAFTSTORE_HEARTBEAT_INTERVAL", "", "RAFTSTORE_HEARTBEAT_INTERVAL is empty")]
     [InlineData("RAFTSTORE_INSECURE", "yes", "RAFTSTORE_INSECURE 'yes'")]
     [InlineData("RAFTSTORE_JOIN", "http://x", "RAFTSTORE_JOIN")]
     public void Load_BadEnvironment_IsNamed(string name, string value, string named) =>
@@ -257,8 +245,8 @@ public sealed class SettingsLoaderTests : IDisposable
 
     [Theory]
     [InlineData("""{"hartbeat": "1s"}""", "'hartbeat' in appsettings.json")]
-    [InlineData("""{"heartbeat": "fast"}""", "heartbeat in appsettings.json 'fast'")]
-    [InlineData("""{"heartbeat": {"value": 1}}""", "heartbeat in appsettings.json '1' is not a duration")]
+    [InlineData("""{"heartbeat-interval": "fast"}""", "heartbeat-interval in appsettings.json 'fast'")]
+    [InlineData("""{"heartbeat-interval": {"value": 1}}""", "heartbeat-interval in appsettings.json '1' is not a duration")]
     [InlineData("""{"name": {"deep": {"er": 1}}}""", "'name' in appsettings.json")]
     [InlineData("""{"name": """, "cannot be read")]
     [InlineData("[]", "cannot be read")]

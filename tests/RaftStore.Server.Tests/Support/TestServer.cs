@@ -73,7 +73,7 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
 
     /// <summary>Waits until the leader has set the quota from its memory. That happens just after the node is ready.</summary>
     public Task HasQuotaAsync() => UntilAsync(
-        async () => !(await Client.GetStringAsync("/v1/cluster/settings")).Contains($":{Kv.KvLimits.Default.QuotaBytes},", StringComparison.Ordinal),
+        async () => !(await Client.GetStringAsync("/v1/cluster/settings")).Contains($":{Kv.KvLimits.Default.EffectiveQuotaBytes},", StringComparison.Ordinal),
         "the quota follows the memory");
 
     /// <summary>Waits until the node serves linearizable reads.</summary>

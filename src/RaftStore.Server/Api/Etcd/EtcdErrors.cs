@@ -94,7 +94,6 @@ internal static class EtcdErrors
 
         (StatusCode code, string message) = type switch
         {
-            _ when problem == OutcomeMapper.NotSupportedByAll => (StatusCode.Unavailable, problem.Detail),
             _ when type == ProblemType.Timeout || type == ProblemType.NotProposed || type == ProblemType.NoLeader
                 => (StatusCode.Unavailable, "request timed out"),
             _ when type == ProblemType.LeaseLimit => (StatusCode.ResourceExhausted, problem.Detail),

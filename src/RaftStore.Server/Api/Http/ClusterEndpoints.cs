@@ -184,7 +184,7 @@ internal sealed class ClusterEndpoints(
         {
             Revision = view.Revision,
             CompactedRevision = view.CompactedRevision,
-            RulesVersion = (int)view.Rules,
+            RulesVersion = view.Rules == RulesVersion.None ? null : (int)view.Rules,
             MaxRulesVersion = (int)RulesVersion.Latest,
             Keys = showsTotals ? view.KeyCount : null,
             Bytes = showsTotals ? view.StoredBytes : null,
