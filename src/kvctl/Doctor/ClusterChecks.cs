@@ -1,5 +1,4 @@
 using RaftStore.Contracts;
-using RaftStore.Kv;
 using RaftStore.Kvctl.Admin;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;

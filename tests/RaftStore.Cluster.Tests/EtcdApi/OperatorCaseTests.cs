@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Grpc.Core;
-using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Cluster.Tests.EtcdApi;

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 namespace RaftStore.Providers.Tests.Hosting;
 
 /// <summary>Two instances of the sample application on one store. Its own test, with Aspire, is too slow for every run.</summary>
-public sealed class SampleWebTests(SingleNodeFixture node) : IClassFixture<SingleNodeFixture>, IAsyncDisposable
+public sealed class SampleWebTests(SingleNode node) : IClassFixture<SingleNode>, IAsyncDisposable
 {
     private readonly SampleWeb _first = new(node.Cluster, "web-1");
     private readonly SampleWeb _second = new(node.Cluster, "web-2");
