@@ -60,7 +60,7 @@ public sealed class KvStoreModelTests
 
     [Theory]
     [InlineData(11, 12, 0, 4)]
-    [InlineData(12, 30, 0, 1)]
+    [InlineData(12, 30, 0, 4)]
     [InlineData(13, 25, 3, 1)]
     [InlineData(14, 60, 0, 5)]
     [InlineData(15, 60, 39, 5)]

@@ -16,6 +16,7 @@ public sealed class QuotaAlarmTests
         QuotaAlarm alarm = new(log, ownBytes: 0);
         KvStore store = new();
         Apply(store, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 1 << 20)]));
+        Apply(store, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("historyPercent")!, 90)]));
 
         Apply(store, PutCommand.Encode("a"u8, new byte[800 << 10]));
         alarm.Check(store.Current);
