@@ -18,7 +18,7 @@ public sealed class ApplyProperties
     public void Generators_EveryKindOfCommand_IsExecuted()
     {
         SortedSet<byte> missing = [.. Enumerable.Range(0, 256).Select(kind => (byte)kind).Where(kind => CommandRegistry.Find([kind]) is not null)];
-        foreach (Step[] log in Step.Logs(Commands.Any, Gen.Const(false)).Array[1000].Single())
+        foreach (Step[] log in Step.Logs(Commands.Any, Gen.Const(false)).Array[1000].Single().TakeWhile(_ => missing.Count > 0))
         {
             KvStore store = new();
             missing.ExceptWith([.. log.Where(step => step.ApplyTo(store).Status == KvStatus.Done).SelectMany(step => KindsIn(step.Command))]);
@@ -28,8 +28,11 @@ public sealed class ApplyProperties
     }
 
     [Fact]
-    public void Apply_AnyLog_GivesTheSameOnANodeThatRestarts()
-        => Step.Logs(Commands.Any, Gen.Bool).Sample(AssertSameOnTwoNodes, iter: 6000, threads: 1, print: Step.Print);
+    public void Apply_AnyLog_GivesTheSameOnANodeThatRestarts() => CheckRestarts(logs: 500);
+
+    [Fact]
+    [Trait("Category", "Extended")]
+    public void Apply_ManyMoreLogs_GiveTheSameOnANodeThatRestarts() => CheckRestarts(logs: 5500);
 
     // The property above found this case, but does not draw it in every run.
     [Fact]
@@ -61,7 +64,15 @@ public sealed class ApplyProperties
     }
 
     [Fact]
-    public void Apply_AnyRequest_ChangesAndRevealsOnlyPermittedKeys()
+    public void Apply_AnyRequest_ChangesAndRevealsOnlyPermittedKeys() => CheckPermissions(logs: 1000);
+
+    [Fact]
+    [Trait("Category", "Extended")]
+    public void Apply_ManyMoreRequests_ChangeAndRevealOnlyPermittedKeys() => CheckPermissions(logs: 9000);
+
+    private static void CheckRestarts(int logs) => Step.Logs(Commands.Any, Gen.Bool).Sample(AssertSameOnTwoNodes, iter: logs, threads: 1, print: Step.Print);
+
+    private static void CheckPermissions(int logs)
     {
         Gen<byte[]> commands = Gen.OneOf(Commands.Any, CommandGenerators.Guarded(Commands.Coordination));
         Step.Logs(commands, Gen.Const(true)).Sample(
@@ -79,7 +90,7 @@ public sealed class ApplyProperties
                     }
                 }
             },
-            iter: 10_000, threads: 1, print: Step.Print);
+            iter: logs, threads: 1, print: Step.Print);
     }
 
     private static void AssertSameOnTwoNodes(Step[] log)

@@ -2,6 +2,7 @@ using System.Net.Http.Json;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Mvc.Testing;
 using Microsoft.Extensions.Logging;
+using RaftStore.Providers.Tests.Support;
 
 namespace RaftStore.Providers.Tests.Hosting;
 
