@@ -167,7 +167,7 @@ public sealed class DiscoveryTests
     private sealed class DiscoveringNode : IDisposable
     {
         private readonly string[] _arguments;
-        private IRunningServer? _server;
+        private IRunningProgram? _server;
 
         public DiscoveringNode(TestCluster cluster, string name, int host, int peerPort, DnsResponder dns, int expect, string? directory = null)
         {

@@ -40,7 +40,7 @@ public sealed class DoctorTests : IDisposable
             secret => Assert.All(healthy.Concat(alone), file => Assert.DoesNotContain(secret, file.Key + file.Value, StringComparison.OrdinalIgnoreCase)));
 
         Task<(int Code, string Output)> KvctlAsync(params string[] arguments) =>
-            ServerProcess.KvctlAsync([.. arguments, "--endpoints", node.ClientAddress, "--token-file", _tokenFile]);
+            InProcessKvctl.RunAsync([.. arguments, "--endpoints", node.ClientAddress, "--token-file", _tokenFile]);
 
         async Task<int> PrintsAsync(params string[] texts)
         {

@@ -77,7 +77,7 @@ public sealed class GoldenDataTests : IDisposable
         string golden = Unpack(name);
         for (int start = 0; start < 2; start++)
         {
-            using IRunningServer process = Start(Path.Combine(golden, "data"));
+            using IRunningProgram process = Start(Path.Combine(golden, "data"));
             await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
             using HttpResponseMessage response = await _root.PostAsJsonAsync(Node.ClientAddress + "/v1/cluster/finalize", new JsonObject());
             JsonNode finalized = JsonNode.Parse(await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync())!;
@@ -135,7 +135,7 @@ public sealed class GoldenDataTests : IDisposable
 
         Assert.Equal(3, await Node.Server.ExitCodeAsync());
         Assert.Contains($"replaying the log up to entry {index} gives the state hash", Node.Server.Output, StringComparison.Ordinal);
-        using IRunningServer recover = Launchers.Any.Start(["recover", "--data", Node.DataPath, "--dry-run"]);
+        using IRunningProgram recover = Launchers.Any.Start(["recover", "--data", Node.DataPath, "--dry-run"]);
         Assert.Equal(0, await recover.ExitCodeAsync());
         Assert.Contains("This state is not the one that the node had", recover.Output, StringComparison.Ordinal);
     }
@@ -176,12 +176,12 @@ public sealed class GoldenDataTests : IDisposable
         return target;
     }
 
-    private IRunningServer Start(string data) => Launchers.Any.Start(["--data", data, "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress]);
+    private IRunningProgram Start(string data) => Launchers.Any.Start(["--data", data, "--listen", Node.ClientAddress, "--peer-listen", Node.PeerAddress]);
 
     private async Task AssertRefusedUntouchedAsync(string data)
     {
         string[] before = HashFiles(data);
-        using IRunningServer process = Start(data);
+        using IRunningProgram process = Start(data);
 
         Assert.Equal(3, await process.ExitCodeAsync());
         Assert.Contains(WayToUpgrade, process.Output, StringComparison.Ordinal);

@@ -25,6 +25,7 @@ public sealed class LaggingFollowerTests
 
     // A leader keeps 64 MiB in memory.
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Follower_FrozenForLong_CatchesUpFromTheLogDuringWrites()
     {
         using TestCluster cluster = await TestCluster.StartAsync(3);

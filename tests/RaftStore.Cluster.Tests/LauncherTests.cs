@@ -18,7 +18,7 @@ public sealed class LauncherTests
         node.Start();
         Assert.Equal("v", (await cluster.GetAsync(node, "k")).Value);
 
-        using IRunningServer misspelt = launcher.Start(["--nonsense"]);
+        using IRunningProgram misspelt = launcher.Start(["--nonsense"]);
         Assert.Equal(2, await misspelt.ExitCodeAsync());
         Assert.Contains("--nonsense", misspelt.Output, StringComparison.Ordinal);
 

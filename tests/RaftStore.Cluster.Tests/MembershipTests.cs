@@ -187,7 +187,7 @@ public sealed class MembershipTests
             "--peer-listen", $"127.0.0.1:{Ports.Next()}", "--join", member.ClientAddress];
         string unreachable = $"127.0.0.1:{Ports.Next()}";
 
-        using (IRunningServer joining = Launchers.Any.Start([.. arguments, "--peer-advertise", unreachable]))
+        using (IRunningProgram joining = Launchers.Any.Start([.. arguments, "--peer-advertise", unreachable]))
         {
             await cluster.HoldsAsync("it says why it waits",
                 () => Task.FromResult(joining.Output.Contains($"No node responds at {unreachable}", StringComparison.Ordinal)));
@@ -195,7 +195,7 @@ public sealed class MembershipTests
             Assert.False(joining.HasExited);
         }
 
-        using IRunningServer corrected = Launchers.Any.Start(arguments);
+        using IRunningProgram corrected = Launchers.Any.Start(arguments);
         await cluster.HoldsAsync("it is taken in", async () => await cluster.RoleOfAsync("n2") is not null);
     }
 
@@ -211,7 +211,7 @@ public sealed class MembershipTests
         string learner = $$"""{"name":"n3","peer":"{{lost.PeerAddress}}","instance":"0000000000000007"}""";
         await cluster.HoldsAsync("n3 has a replacement",
             async () => (await member.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members/n3/replace", learner)).Status == 200);
-        using IRunningServer empty = Launchers.Any.Start(["--name", "n3", "--data", lost.DataPath + "-empty", "--listen", lost.ClientAddress,
+        using IRunningProgram empty = Launchers.Any.Start(["--name", "n3", "--data", lost.DataPath + "-empty", "--listen", lost.ClientAddress,
             "--peer-listen", lost.PeerAddress, "--join", member.ClientAddress, "--rejoin"]);
 
         await Eventually.HoldsAsync("the third n3 has replaced both", async () => await member.Http.JsonAsync("/v1/cluster") is { } status
@@ -230,7 +230,7 @@ public sealed class MembershipTests
         await cluster.HoldsAsync("n2 is a learner",
             async () => (await member.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members?force=true", learner)).Status is 200 or 201);
 
-        using IRunningServer empty = Launchers.Any.Start([.. lost.Arguments, "--rejoin"]);
+        using IRunningProgram empty = Launchers.Any.Start([.. lost.Arguments, "--rejoin"]);
 
         await Eventually.HoldsAsync("n2 is a permanent learner with a new id", async () => await member.Http.JsonAsync("/v1/cluster") is { } status
             && status.GetProperty("members").EnumerateArray().Last() is var last && last.GetProperty("id").GetString() == "3"
@@ -247,7 +247,7 @@ public sealed class MembershipTests
         using var wiped = new TestNode(cluster, "n1") { Joins = cluster.Nodes[0].ClientAddress };
         wiped.DataPath += "-empty";
 
-        using IRunningServer process = Launchers.Any.Start([.. wiped.Arguments, .. flags]);
+        using IRunningProgram process = Launchers.Any.Start([.. wiped.Arguments, .. flags]);
 
         Assert.Equal(3, await process.ExitCodeAsync());
         Assert.Contains("already has that name", process.Output, StringComparison.Ordinal);

@@ -33,7 +33,7 @@ public sealed class RecoverTests
         Assert.Equal(before, Describe(left.DataPath));
 
         Assert.Equal((0, true), await RunAsync("Done. Cluster ", "--data", left.DataPath, "--bump-revision", "5000"));
-        using IRunningServer process = Launchers.Any.Start(
+        using IRunningProgram process = Launchers.Any.Start(
             ["--name", left.Name, "--data", left.DataPath, "--listen", left.ClientAddress, "--peer-listen", left.PeerAddress]);
         await cluster.HoldsAsync("the recovered node is ready", left.Http.IsReadyAsync);
 
@@ -64,7 +64,7 @@ public sealed class RecoverTests
 
     private static async Task<(int Code, bool Says)> RunAsync(string says, params string[] arguments)
     {
-        using IRunningServer process = Launchers.Any.Start(["recover", .. arguments]);
+        using IRunningProgram process = Launchers.Any.Start(["recover", .. arguments]);
         int code = await process.ExitCodeAsync();
         return (code, process.Output.Contains(says, StringComparison.Ordinal)
             ? true : throw new InvalidOperationException($"Not '{says}', but:\n{process.Output}"));

@@ -33,7 +33,7 @@ public sealed class RepairTests
 
         // A restart does not help, with or without kill -9.
         wrong.Kill();
-        using (IRunningServer recovery = Launchers.Any.Start(["recover", "--data", wrong.DataPath, "--dry-run"]))
+        using (IRunningProgram recovery = Launchers.Any.Start(["recover", "--data", wrong.DataPath, "--dry-run"]))
         {
             Assert.Equal(0, await recovery.ExitCodeAsync());
             Assert.Contains("This node's state was wrong", recovery.Output, StringComparison.Ordinal);
@@ -49,10 +49,10 @@ public sealed class RepairTests
         wrong.Start();
         await cluster.HoldsAsync("the wrong node has started", async () => await PhaseAsync(wrong) is not (null or "starting"));
         Assert.Equal("quarantined", await PhaseAsync(wrong));
-        (int code, string output) = await ServerProcess.KvctlAsync("status", "--endpoints", right.ClientAddress);
+        (int code, string output) = await InProcessKvctl.RunAsync("status", "--endpoints", right.ClientAddress);
         Assert.True(code == 6 && output.Contains($"kvctl member repair {wrong.Name}", StringComparison.Ordinal), $"{code}: {output}");
 
-        (code, output) = await ServerProcess.KvctlAsync("member", "repair", wrong.Name, "--endpoints", right.ClientAddress, "--timeout", "2m");
+        (code, output) = await InProcessKvctl.RunAsync("member", "repair", wrong.Name, "--endpoints", right.ClientAddress, "--timeout", "2m");
 
         Assert.True(code == 0 && output.Contains($"{wrong.Name} serves again", StringComparison.Ordinal), $"{code}: {output}");
         await cluster.HoldsAsync("the repaired node is ready", wrong.Http.IsReadyAsync);
@@ -63,9 +63,9 @@ public sealed class RepairTests
         wrong.Start();
         await cluster.HoldsAsync("the repaired node is ready again", wrong.Http.IsReadyAsync);
         Assert.Equal("after", (await cluster.GetAsync(wrong, "k7")).Value);
-        (code, output) = await ServerProcess.KvctlAsync("member", "repair", wrong.Name, "--endpoints", right.ClientAddress);
+        (code, output) = await InProcessKvctl.RunAsync("member", "repair", wrong.Name, "--endpoints", right.ClientAddress);
         Assert.True(code == 3 && output.Contains("not quarantined", StringComparison.Ordinal), $"{code}: {output}");
-        await cluster.HoldsAsync("the status is good", async () => (await ServerProcess.KvctlAsync("status", "--endpoints", right.ClientAddress)).Code == 0);
+        await cluster.HoldsAsync("the status is good", async () => (await InProcessKvctl.RunAsync("status", "--endpoints", right.ClientAddress)).Code == 0);
     }
 
     private static async Task<string?> PhaseAsync(TestNode node) => (await node.Http.JsonAsync("/v1/status"))?.GetProperty("phase").GetString();

@@ -67,6 +67,7 @@ public sealed class ScriptTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task ClusterOfFive_TwoLeadersStoppedInARow_HasThreeHealthyNodes()
     {
         await ExpectAsync(0, "cluster.sh", "up", "5");

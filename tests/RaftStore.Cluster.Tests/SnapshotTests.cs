@@ -24,7 +24,7 @@ public sealed class SnapshotTests
             }
         });
 
-        (int code, string output) = await ServerProcess.KvctlAsync("snapshot", "save", file, "-o", "json", "--endpoints", follower.ClientAddress);
+        (int code, string output) = await InProcessKvctl.RunAsync("snapshot", "save", file, "-o", "json", "--endpoints", follower.ClientAddress);
         await enough.CancelAsync();
         await writing;
         Assert.True(code == 0, output);
@@ -32,10 +32,10 @@ public sealed class SnapshotTests
         long revision = saved.GetProperty("revision").GetInt64();
         string oldCluster = saved.GetProperty("clusterId").GetString()!;
 
-        (code, output) = await ServerProcess.KvctlAsync("snapshot", "restore", file, "--data", data, "--name", "r1");
+        (code, output) = await InProcessKvctl.RunAsync("snapshot", "restore", file, "--data", data, "--name", "r1");
         Assert.True(code == 0, output);
         using var node = new NodeClient($"http://127.0.0.1:{Ports.Next()}");
-        using IRunningServer process = Launchers.Any.Start(
+        using IRunningProgram process = Launchers.Any.Start(
             ["--name", "r1", "--data", data, "--listen", node.Address, "--peer-listen", $"127.0.0.1:{Ports.Next()}"]);
         await cluster.HoldsAsync("the restored node is ready", node.IsReadyAsync);
 

@@ -89,7 +89,7 @@ public sealed class UnknownEntryTests
 
         async Task<string> RecoverAsync(int exitCode, params string[] arguments)
         {
-            using IRunningServer process = Launchers.Any.Start(["recover", "--data", node.DataPath, .. arguments]);
+            using IRunningProgram process = Launchers.Any.Start(["recover", "--data", node.DataPath, .. arguments]);
             Assert.True(await process.ExitCodeAsync() == exitCode, process.Output);
             return process.Output;
         }

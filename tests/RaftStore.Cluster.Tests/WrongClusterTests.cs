@@ -15,20 +15,20 @@ public sealed class WrongClusterTests
         string otherId = (await second.Http.JsonAsync("/v1/cluster"))!.Value.GetProperty("clusterId").GetString()!;
         string[] put = ["put", "k", "v", "--endpoints", $"{first.ClientAddress},{second.ClientAddress}"];
 
-        (int code, string output) = await ServerProcess.KvctlAsync(put);
+        (int code, string output) = await InProcessKvctl.RunAsync(put);
         Assert.True(code == Usage, output);
 
         // On a slow machine, one of the nodes may not respond in time.
         Assert.Matches("belong to different clusters|which has no member at", output);
 
         await first.StopAsync();
-        (code, output) = await ServerProcess.KvctlAsync(put);
+        (code, output) = await InProcessKvctl.RunAsync(put);
         Assert.True(code == Usage, output);
         Assert.Contains($"127.0.0.1:{second.ClientPort} belongs to cluster {otherId}, which has no member at 127.0.0.1:{first.ClientPort}", output,
             StringComparison.Ordinal);
         Assert.Null((await other.GetAsync(second, "k")).Value);
 
-        (code, output) = await ServerProcess.KvctlAsync([.. put, "--cluster-id", otherId]);
+        (code, output) = await InProcessKvctl.RunAsync([.. put, "--cluster-id", otherId]);
         Assert.True(code == 0, output);
         Assert.Equal("v", (await other.GetAsync(second, "k")).Value);
     }

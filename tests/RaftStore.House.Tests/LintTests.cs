@@ -3,6 +3,7 @@ using System.Diagnostics;
 namespace RaftStore.House.Tests;
 
 /// <summary>The shell scripts and the GitHub workflow pass their linters.</summary>
+[Trait("Category", "Extended")]
 public sealed class LintTests
 {
     [Fact]

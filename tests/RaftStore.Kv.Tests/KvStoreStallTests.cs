@@ -20,6 +20,7 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
     private TimeSpan _pausesBefore = GC.GetTotalPauseDuration();
 
     [Fact]
+    [Trait("Category", "Extended")]
     public void Compact_MillionVersionsOfOneKey_RunsInShortSlices()
     {
         const int Versions = 1_000_000;

@@ -7,12 +7,16 @@ namespace RaftStore.Simulation.Tests;
 /// that could matter.</summary>
 public sealed class ReplayTests
 {
+    [Fact]
+    public void Seed_AnotherProcessAndLocale_GivesSameTrace() =>
+        Seed_AnotherProcess_GivesSameTrace(76, "LANG=tr_TR.UTF-8 LC_ALL=tr_TR.UTF-8 TZ=Pacific/Kiritimati");
+
     [Theory]
+    [Trait("Category", "Extended")]
     [InlineData(3, "DOTNET_gcServer=0 DOTNET_GCgen0size=0x40000 DOTNET_TieredCompilation=0")]
     [InlineData(17, "DOTNET_gcServer=1 DOTNET_gcConcurrent=1")]
     [InlineData(42, "DOTNET_TieredCompilation=1 DOTNET_TieredPGO=1 DOTNET_gcConcurrent=1")]
     [InlineData(57, "DOTNET_PROCESSOR_COUNT=1 DOTNET_ReadyToRun=0")]
-    [InlineData(76, "LANG=tr_TR.UTF-8 LC_ALL=tr_TR.UTF-8 TZ=Pacific/Kiritimati")]
     public void Seed_AnotherProcess_GivesSameTrace(int seed, string settings)
     {
         SimulationResult here = Simulator.Run((ulong)seed);

@@ -41,7 +41,7 @@ public sealed class ForkTests
         long last = (await cluster.PutAsync(node, "k", "v")).Revision;
         node.Kill();
 
-        using IRunningServer recover = Launchers.Any.Start(["recover", "--data", node.DataPath]);
+        using IRunningProgram recover = Launchers.Any.Start(["recover", "--data", node.DataPath]);
         Assert.Equal(0, await recover.ExitCodeAsync());
         node.Start();
 
@@ -62,7 +62,7 @@ public sealed class ForkTests
         string printed = await KvctlAsync("snapshot", "restore", backup, "--data", node.DataPath + "2", "--peer", $"n1.store.test:{node.PeerPort}");
 
         string flags = printed.Split("start it:  raftstore ")[1].Split('\n')[0];
-        using IRunningServer process = Launchers.Any.Start([.. flags.Split(' '), "--listen", node.ClientAddress]);
+        using IRunningProgram process = Launchers.Any.Start([.. flags.Split(' '), "--listen", node.ClientAddress]);
         await Eventually.HoldsAsync("it is ready", node.Http.IsReadyAsync, () => process.Output);
     }
 
@@ -135,7 +135,7 @@ public sealed class ForkTests
 
     private static async Task<string> KvctlAsync(params string[] arguments)
     {
-        (int code, string output) = await ServerProcess.KvctlAsync(arguments);
+        (int code, string output) = await InProcessKvctl.RunAsync(arguments);
         Assert.True(code == 0, output);
         return output;
     }

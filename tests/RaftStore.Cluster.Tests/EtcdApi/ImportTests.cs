@@ -38,11 +38,11 @@ public sealed class ImportTests(SharedCluster shared)
         await target.PutAsync("precious", "1");
         string[] arguments = ["import", "--from-etcd", from.Nodes[0].ClientAddress, "--once", "--endpoints", to.Nodes[0].ClientAddress];
 
-        (int refused, string printed) = await RunAsync(arguments);
+        (int refused, string printed) = await InProcessKvctl.RunAsync(arguments);
         Assert.Equal((2, 1L), (refused, (await target.ListAsync("p")).Count));
         Assert.Contains("'precious'", printed, StringComparison.Ordinal);
 
-        Assert.Equal(0, (await RunAsync([.. arguments, "--delete"])).Code);
+        Assert.Equal(0, (await InProcessKvctl.RunAsync([.. arguments, "--delete"])).Code);
         Assert.Equal(0, (await target.ListAsync("p")).Count);
     }
 
@@ -51,7 +51,8 @@ public sealed class ImportTests(SharedCluster shared)
     {
         TestCluster cluster = shared.Cluster;
 
-        (int code, string printed) = await RunAsync(["import", "--from-etcd", cluster.Nodes[0].ClientAddress, "--endpoints", cluster.Nodes[0].ClientAddress]);
+        (int code, string printed) = await InProcessKvctl.RunAsync(
+            ["import", "--from-etcd", cluster.Nodes[0].ClientAddress, "--endpoints", cluster.Nodes[0].ClientAddress]);
 
         Assert.Equal(2, code);
         Assert.Contains("the same cluster", printed, StringComparison.Ordinal);
@@ -140,13 +141,4 @@ public sealed class ImportTests(SharedCluster shared)
             RedirectStandardError = true,
             RedirectStandardOutput = true,
         })!;
-
-    private static async Task<(int Code, string Said)> RunAsync(string[] arguments)
-    {
-        using Process kvctl = Start(arguments);
-        Task<string> errors = kvctl.StandardError.ReadToEndAsync();
-        string printed = await kvctl.StandardOutput.ReadToEndAsync();
-        await kvctl.WaitForExitAsync();
-        return (kvctl.ExitCode, printed + await errors);
-    }
 }

@@ -59,6 +59,7 @@ public sealed class MemoryCaseTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Overwrites_OfOneKeyOrWithTheirValueKept_AreNeverRefusedForHistory()
     {
         TestNode node = await StartAsync(1);

@@ -14,7 +14,8 @@ public sealed class MirrorTests
         using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress));
         using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
-        using ServerProcess mirror = StartMirror(from, to);
+        using IRunningProgram mirror = ServerProcess.StartProgram([ServerProgram.DotnetPath, ServerProgram.KvctlPath,
+            "mirror", "--from", from.Nodes[0].ClientAddress, "--prefix", "p/", "--endpoints", to.Nodes[0].ClientAddress]);
         await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
 
         // 4 MiB leave no room for the checkpoint under the usual limit.
@@ -24,7 +25,7 @@ public sealed class MirrorTests
 
         await Eventually.HoldsAsync("the keys arrive", async () => (await target.ListAsync("p/")).Count > 0, () => mirror.Output);
         Assert.Equal(4, Assert.Single((await target.ListAsync("p/")).Kvs!.CountBy(item => item.ModRevision)).Value);
-        mirror.Signal(Signals.Terminate);
+        mirror.Terminate();
         Assert.Equal(0, await mirror.ExitCodeAsync());
     }
 
@@ -33,17 +34,17 @@ public sealed class MirrorTests
     {
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
         using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
-        using ServerProcess mirror = Start("--from", from.Nodes[0].ClientAddress);
+        using IRunningProgram mirror = Start("--from", from.Nodes[0].ClientAddress);
         await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
 
-        using ServerProcess refused = Start("promote");
+        using IRunningProgram refused = Start("promote");
         Assert.Equal(3, await refused.ExitCodeAsync());
         Assert.Contains("the copy has no keys", refused.Output, StringComparison.Ordinal);
 
-        using ServerProcess forced = Start("promote", "--force");
+        using IRunningProgram forced = Start("promote", "--force");
         Assert.Equal(0, await forced.ExitCodeAsync());
 
-        ServerProcess Start(params string[] arguments) => StartKvctl(to, ["mirror", .. arguments, "--prefix", "typo/"]);
+        IRunningProgram Start(params string[] arguments) => StartKvctl(to, ["mirror", .. arguments, "--prefix", "typo/"]);
     }
 
     [Fact]
@@ -52,21 +53,21 @@ public sealed class MirrorTests
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Nodes[0].ClientAddress));
         await source.PutAsync("p/a", "1");
-        using ServerProcess mirror = StartMirror(from, to);
+        using IRunningProgram mirror = StartMirror(from, to);
         await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
-        mirror.Signal(Signals.Terminate);
+        mirror.Terminate();
         await mirror.ExitCodeAsync();
 
         // An interrupted promotion leaves this state.
         string checkpoint = Text((await target.ListAsync("__mirror/")).Kvs![0].Value);
         await target.PutAsync("__mirror/p/", checkpoint.Replace("following", "promoting", StringComparison.OrdinalIgnoreCase));
         await source.PutAsync("p/late", "1");
-        using ServerProcess refused = StartMirror(from, to, "promote");
+        using IRunningProgram refused = StartMirror(from, to, "promote");
         Assert.Equal(6, await refused.ExitCodeAsync());
         Assert.Contains("'p/late': only the source has it", refused.Output, StringComparison.Ordinal);
 
         await target.PutAsync("p/late", "1");
-        using ServerProcess accepted = StartMirror(from, to, "promote");
+        using IRunningProgram accepted = StartMirror(from, to, "promote");
         Assert.Equal(0, await accepted.ExitCodeAsync());
     }
 
@@ -75,22 +76,22 @@ public sealed class MirrorTests
     {
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
-        using ServerProcess mirror = StartMirror(from, to);
+        using IRunningProgram mirror = StartMirror(from, to);
         await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
 
-        using ServerProcess recent = StartMirror(from, to, "status", "--max-lag", "1h");
+        using IRunningProgram recent = StartMirror(from, to, "status", "--max-lag", "1h");
         Assert.Equal(0, await recent.ExitCodeAsync());
 
         // This leaves room for the key and a few more digits, but not for an error message.
         int limit = (await target.ListAsync("__mirror/")).Kvs![0].Value.Length + 50;
-        using ServerProcess quota = StartKvctl(to, "quota", "set", "", $"{limit}");
+        using IRunningProgram quota = StartKvctl(to, "quota", "set", "", $"{limit}");
         Assert.Equal(0, await quota.ExitCodeAsync());
         await target.PutAsync("p/x", "1");
 
         Assert.Equal(3, await mirror.ExitCodeAsync());
         Assert.Contains("cannot record", mirror.Output, StringComparison.Ordinal);
         Assert.Contains("somebody else changed 'p/x'", mirror.Output, StringComparison.Ordinal);
-        using ServerProcess status = StartMirror(from, to, "status"), restarted = StartMirror(from, to);
+        using IRunningProgram status = StartMirror(from, to, "status"), restarted = StartMirror(from, to);
         Assert.Equal((6, 3), (await status.ExitCodeAsync(), await restarted.ExitCodeAsync()));
         Assert.StartsWith("diverged", status.Output, StringComparison.Ordinal);
     }
@@ -100,22 +101,22 @@ public sealed class MirrorTests
     {
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Nodes[0].ClientAddress));
-        using ServerProcess put = StartKvctl(from, "put", "p/leased", "1", "--ttl", "1h");
+        using IRunningProgram put = StartKvctl(from, "put", "p/leased", "1", "--ttl", "1h");
         Assert.Equal(0, await put.ExitCodeAsync());
         await source.PutAsync("p/large", new string('v', 20_000));
-        using ServerProcess mirror = StartMirror(from, to);
+        using IRunningProgram mirror = StartMirror(from, to);
         await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
-        mirror.Signal(Signals.Terminate);
+        mirror.Terminate();
         await mirror.ExitCodeAsync();
-        using ServerProcess late = StartMirror(from, to, "status", "--max-lag", "1ms"), quota = StartKvctl(to, "settings", "set", "quotaBytes=16384");
+        using IRunningProgram late = StartMirror(from, to, "status", "--max-lag", "1ms"), quota = StartKvctl(to, "settings", "set", "quotaBytes=16384");
         Assert.Equal((6, 0), (await late.ExitCodeAsync(), await quota.ExitCodeAsync()));
 
-        using ServerProcess refused = StartKvctl(to, "mirror", "promote", "--prefix", "p/");
+        using IRunningProgram refused = StartKvctl(to, "mirror", "promote", "--prefix", "p/");
         Assert.Equal(3, await refused.ExitCodeAsync());
         Assert.Contains("keys with a lease do not expire yet", refused.Output, StringComparison.Ordinal);
 
         await target.PutAsync("p/large", "");
-        using ServerProcess finished = StartKvctl(to, "mirror", "promote", "--prefix", "p/");
+        using IRunningProgram finished = StartKvctl(to, "mirror", "promote", "--prefix", "p/");
         Assert.Equal(0, await finished.ExitCodeAsync());
         Assert.Contains("1 key had a lease", finished.Output, StringComparison.Ordinal);
     }
@@ -134,10 +135,10 @@ public sealed class MirrorTests
         Assert.Equal(StatusCode.InvalidArgument, (await client.RefusalAsync(EtcdMethods.Txn, request)).Code);
     }
 
-    private static ServerProcess StartKvctl(TestCluster cluster, params string[] arguments) =>
-        ServerProcess.StartProgram([ServerProgram.DotnetPath, ServerProgram.KvctlPath, .. arguments, "--endpoints", cluster.Nodes[0].ClientAddress]);
+    private static IRunningProgram StartKvctl(TestCluster cluster, params string[] arguments) =>
+        InProcessKvctl.Start([.. arguments, "--endpoints", cluster.Nodes[0].ClientAddress]);
 
-    private static ServerProcess StartMirror(TestCluster from, TestCluster to, params string[] arguments) =>
+    private static IRunningProgram StartMirror(TestCluster from, TestCluster to, params string[] arguments) =>
         StartKvctl(to, ["mirror", .. arguments, "--from", from.Nodes[0].ClientAddress, "--prefix", "p/"]);
 
     private static TxnRequest FourPuts(int valueBytes) => new()

@@ -111,7 +111,7 @@ public sealed class OperatorCaseTests
         Assert.Equal(3, await lost.Server.ExitCodeAsync());
         await cluster.AllReadyAsync();
 
-        (int code, string output) = await ServerProcess.KvctlAsync(
+        (int code, string output) = await InProcessKvctl.RunAsync(
             "member", "replace", "n3", "--peer", lost.PeerAddress, "--endpoints", cluster.Nodes[0].ClientAddress);
         Assert.True(code == 0, output);
         lost.Start();
@@ -126,13 +126,13 @@ public sealed class OperatorCaseTests
     {
         using TestCluster cluster = new(Launchers.Any, 2);
         string initialMembers = string.Join(',', cluster.Nodes.Select(node => $"{node.Name}=localhost:{node.PeerPort}"));
-        IRunningServer Start(TestNode node, string host) => Launchers.Any.Start(
+        IRunningProgram Start(TestNode node, string host) => Launchers.Any.Start(
         [
             "--name", node.Name, "--data", node.DataPath, "--listen", node.ClientAddress, "--cluster", initialMembers, "--insecure",
             "--peer-listen", $"{host}:{node.PeerPort}", "--peer-advertise", $"localhost:{node.PeerPort}",
         ]);
 
-        using IRunningServer first = Start(cluster.Nodes[0], Socket.OSSupportsIPv6 ? "[::]" : "0.0.0.0"), second = Start(cluster.Nodes[1], "127.0.0.1");
+        using IRunningProgram first = Start(cluster.Nodes[0], Socket.OSSupportsIPv6 ? "[::]" : "0.0.0.0"), second = Start(cluster.Nodes[1], "127.0.0.1");
 
         await Eventually.HoldsAsync("they form", cluster.Nodes[0].Http.IsReadyAsync, () => first.Output + second.Output);
         using TcpClient overIPv4 = new("127.0.0.1", cluster.Nodes[0].PeerPort);

@@ -13,14 +13,23 @@ public sealed class VersionStoreTests : IDisposable
 
     public void Dispose() => _store.Dispose();
 
+    public static TheoryData<int, int, int> Workloads => new() { { 1, 5, 3 }, { 2, 300, 8 }, { 3, 40_000, 600 } };
+
     [Theory]
-    [InlineData(1, 5, 3)]
-    [InlineData(2, 300, 8)]
-    [InlineData(3, 40_000, 600)]
-    public void Store_RandomChangesAndReclaiming_MatchesTheModel(int seed, int keys, int changesPerRevision)
+    [MemberData(nameof(Workloads))]
+    public void Store_RandomChangesAndReclaiming_MatchesTheModel(int seed, int keys, int changesPerRevision) =>
+        ChangeAndCompare(seed, keys, changesPerRevision, rounds: 16);
+
+    [Theory]
+    [MemberData(nameof(Workloads))]
+    [Trait("Category", "Extended")]
+    public void Store_ManyMoreChanges_MatchesTheModel(int seed, int keys, int changesPerRevision) =>
+        ChangeAndCompare(seed, keys, changesPerRevision, rounds: 40);
+
+    private void ChangeAndCompare(int seed, int keys, int changesPerRevision, int rounds)
     {
         Random random = new(seed);
-        for (int round = 0; round < 40; round++)
+        for (int round = 0; round < rounds; round++)
         {
             // The store grows and shrinks in turns, so that nodes split and merge.
             for (int revision = 0; revision < 2400 / changesPerRevision; revision++)

@@ -5,5 +5,5 @@ public interface ILauncher
 {
     /// <summary>Starts a server, and returns at once.</summary>
     /// <param name="arguments">The command line of <c>raftstore</c>.</param>
-    IRunningServer Start(IReadOnlyList<string> arguments);
+    IRunningProgram Start(IReadOnlyList<string> arguments);
 }

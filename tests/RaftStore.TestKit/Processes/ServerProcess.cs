@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace RaftStore.TestKit.Processes;
 
 /// <summary>One run of the server, or of another program, as a process. Disposing of this object kills it.</summary>
-public sealed class ServerProcess : IRunningServer
+public sealed class ServerProcess : IRunningProgram
 {
     private readonly Process _process;
     private readonly List<string> _lines = [];

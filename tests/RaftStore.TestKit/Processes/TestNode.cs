@@ -7,7 +7,7 @@ public sealed class TestNode : IDisposable
 {
     private readonly TestCluster _cluster;
     private readonly List<string> _outputOfEarlierRuns = [];
-    private IRunningServer? _server;
+    private IRunningProgram? _server;
 
     public TestNode(TestCluster cluster, string name)
     {
@@ -45,7 +45,7 @@ public sealed class TestNode : IDisposable
     public bool IsRunning => _server is { HasExited: false };
 
     /// <summary>Its current or last run.</summary>
-    public IRunningServer Server => _server ?? throw new InvalidOperationException($"{Name} was not started.");
+    public IRunningProgram Server => _server ?? throw new InvalidOperationException($"{Name} was not started.");
 
     /// <summary>The same as <see cref="Server"/>, for a node that runs as a process.</summary>
     public ServerProcess Process => Server as ServerProcess ?? throw new InvalidOperationException($"{Name} is no process: use {nameof(ProcessLauncher)}.");

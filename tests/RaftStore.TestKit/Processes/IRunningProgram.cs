@@ -1,7 +1,7 @@
 namespace RaftStore.TestKit.Processes;
 
-/// <summary>One run of the server, from an <see cref="ILauncher"/>. Disposing of this object kills it.</summary>
-public interface IRunningServer : IDisposable
+/// <summary>One run of the server or of <c>kvctl</c>. Disposing of this object kills it.</summary>
+public interface IRunningProgram : IDisposable
 {
     /// <summary>Its output so far, standard error included.</summary>
     string Output { get; }
