@@ -2,11 +2,10 @@ using RaftStore.Client.Tests.Fakes;
 using RaftStore.Contracts;
 using RaftStore.TestKit.Processes;
 
-[assembly: AssemblyFixture(typeof(RaftStore.Client.Tests.NodeWithUsers))]
-
 namespace RaftStore.Client.Tests;
 
-/// <summary>One server process with authentication on, which the tests share. The role <c>app</c> may read and write the prefix <c>app/</c>.</summary>
+/// <summary>One server process with authentication on, which the tests of a class share.
+/// The role <c>app</c> may read and write the prefix <c>app/</c>.</summary>
 public sealed class NodeWithUsers : IAsyncLifetime
 {
     private TestCluster _cluster = null!;

@@ -91,6 +91,17 @@ public sealed class GoldenDataTests : IDisposable
         }
     }
 
+    // TooOld/e202373.tar.gz after the steps in docs/upgrades.md. It still holds records in the shapes of the older rules.
+    [Fact]
+    public void Backup_UpgradedFromOlderRules_LoadsWithItsWritersHash()
+    {
+        string path = Path.Combine(Folder, "upgraded-from-e202373.snap");
+
+        var state = BackupFile.Load(new PosixFileSystem(), path).Current;
+
+        Assert.Equal((BackupFile.Check(new PosixFileSystem(), path).Facts.StateHash, 362L), (state.Hash, state.KeyCount));
+    }
+
     [Theory]
     [InlineData("TooOld/e202373.tar.gz", true)]
     [InlineData("TooOld/e202373.tar.gz", false)]

@@ -93,8 +93,8 @@ public sealed class MaintenanceClient
     /// <param name="maxKeys">The limit on the number of keys; null for none.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The new quota and the prefix's current usage. A prefix may already hold more than its new quota allows.</returns>
-    /// <exception cref="RaftStoreException">Status 400: neither limit was given, or the prefix is too long. Status 409: the cluster has too many quotas. Status
-    /// 503: a rolling upgrade has not been finalized yet.</exception>
+    /// <exception cref="RaftStoreException">Status 400: neither limit was given, or the prefix is too long. Status 409: the cluster has too many
+    /// quotas.</exception>
     public Task<PrefixQuotaInfo> SetQuotaAsync(ByteSequence prefix, long? maxBytes, long? maxKeys = null, CancellationToken cancellationToken = default) =>
         SendAsync(
             WriteQuota(HttpMethod.Put, prefix).WithJson(new(maxBytes, maxKeys), ApiJson.Default.SetQuotaRequest), ApiJson.Default.PrefixQuotaInfo,

@@ -25,6 +25,9 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     private long _disputed = -1;
     private long _disputeEndsMs;
 
+    /// <summary>Null while quarantined or loading, and before the first command: the hash of the empty state depends on the build.</summary>
+    private KvStore? ComparableStore => context.Divergence is null && applier.Store is { Current.Rules: not RulesVersion.None } store ? store : null;
+
     public override void Register(InputRouter inputs) => inputs.Add<StateHashReport>(Handle);
 
     /// <summary>Reports newly recorded hashes at once.</summary>
@@ -40,7 +43,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
 
     public override void Tick()
     {
-        if (context.Divergence is not null || applier.Store is not { } store)
+        if (ComparableStore is not { } store)
         {
             return;
         }
@@ -73,7 +76,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     private void Handle(StateHashReport report)
     {
         bool isComparable = report.HashFormat == StateHash.Format && context.Core.Configuration.IsMember(report.From);
-        if (context.Divergence is not null || applier.Store is not { } store || !isComparable)
+        if (ComparableStore is not { } store || !isComparable)
         {
             return;
         }

@@ -4,8 +4,8 @@ using RaftStore.Kv;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Every query parameter and request header of the HTTP API. An endpoint lists its rows where it is mapped. Durations are read as
-/// milliseconds.</summary>
+/// <summary>The query parameters and request headers of the HTTP API. An endpoint lists its rows where it is mapped. Durations are read as
+/// milliseconds. Only the health probes parse their own queries, as leniently as etcd does.</summary>
 internal static class Parameters
 {
     /// <summary>The maximum and default number of items on a page of a list.</summary>

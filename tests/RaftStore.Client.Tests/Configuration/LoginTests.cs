@@ -3,7 +3,7 @@ using RaftStore.Client.Tests.Fakes;
 namespace RaftStore.Client.Tests.Configuration;
 
 /// <summary>A credential provider that logs in through its own client, changes its token, or fails.</summary>
-public sealed class LoginTests(NodeWithUsers node)
+public sealed class LoginTests(NodeWithUsers node) : IClassFixture<NodeWithUsers>
 {
     private static readonly Reply Refused = Reply.Problem(401, "unauthenticated", "not-applied");
     private static readonly Reply Held = Reply.Json(200, """{"name":"job","token":9,"lease":"5"}""");

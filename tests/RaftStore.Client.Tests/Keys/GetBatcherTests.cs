@@ -7,7 +7,7 @@ namespace RaftStore.Client.Tests.Keys;
 /// <summary>Concurrent gets share a request, and each still has the result that it would have alone.</summary>
 /// <remarks>Gets are not combined while they are traced, so these tests must not run beside the telemetry tests.</remarks>
 [Collection(nameof(TelemetryTests))]
-public sealed class GetBatcherTests : IAsyncDisposable
+public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDisposable
 {
     private readonly TaskCompletionSource _gate = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ConcurrentQueue<string> _sent = [];

@@ -14,7 +14,7 @@ public sealed class MirrorTests
         using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress));
         using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
-        using IRunningProgram mirror = ServerProcess.StartProgram([ServerProgram.DotnetPath, ServerProgram.KvctlPath,
+        using ServerProcess mirror = ServerProcess.StartProgram([ServerProgram.DotnetPath, ServerProgram.KvctlPath,
             "mirror", "--from", from.Nodes[0].ClientAddress, "--prefix", "p/", "--endpoints", to.Nodes[0].ClientAddress]);
         await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
 

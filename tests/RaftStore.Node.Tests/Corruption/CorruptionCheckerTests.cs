@@ -1,3 +1,7 @@
+using RaftStore.Kv;
+using RaftStore.Node.Codec;
+using RaftStore.Node.Messages;
+using RaftStore.Node.Tests.Codec;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
 
@@ -19,6 +23,24 @@ public sealed class CorruptionCheckerTests
         cluster.Run(5000);
         Assert.All(cluster.Nodes, node => Assert.Null(node.Status.Divergence));
         Assert.All(cluster.Nodes, node => Assert.Equal(1000, node.Replica.View!.RecordedHashes[^1].Index));
+    }
+
+    // Commit 63842dad has other defaults before the first command. Next to it, healthy nodes quarantined themselves.
+    [Fact]
+    public void EmptyState_HashedOtherwiseByAnotherBuild_QuarantinesNobody()
+    {
+        TestCluster cluster = new(3);
+        TestNode node = cluster[1];
+        foreach (TestNode other in cluster.Nodes.Where(other => other != node))
+        {
+            StateHashReport report = new(other.Id, node.Id, Term: 0, new StateHash(0, new string('1', 32)), StateHash.Format, WantsResponse: false);
+            byte[] frame = FrameSamples.Bytes(MessageEncoder.Encode(TestCluster.ClusterId, report, out PeerChannel channel));
+            Assert.Null(node.Replica.Receive(other.Id, channel, frame));
+        }
+
+        cluster.Run(5000);
+
+        Assert.Null(node.Status.Divergence);
     }
 
     [Fact]
