@@ -30,10 +30,11 @@ public sealed class CorruptionCheckerTests
     public void EmptyState_HashedOtherwiseByAnotherBuild_QuarantinesNobody()
     {
         TestCluster cluster = new(3);
-        TestNode node = cluster[1];
+        cluster.CreepUntil(() => cluster.LeaderOrNull?.Replica.View?.AppliedIndex == 1);
+        TestNode node = cluster.Leader;
         foreach (TestNode other in cluster.Nodes.Where(other => other != node))
         {
-            StateHashReport report = new(other.Id, node.Id, Term: 0, new StateHash(0, new string('1', 32)), StateHash.Format, WantsResponse: false);
+            StateHashReport report = new(other.Id, node.Id, node.Status.Term, new StateHash(1, new string('1', 32)), StateHash.Format, WantsResponse: false);
             byte[] frame = FrameSamples.Bytes(MessageEncoder.Encode(TestCluster.ClusterId, report, out PeerChannel channel));
             Assert.Null(node.Replica.Receive(other.Id, channel, frame));
         }
