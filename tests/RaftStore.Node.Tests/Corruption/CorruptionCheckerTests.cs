@@ -4,6 +4,8 @@ using RaftStore.Node.Messages;
 using RaftStore.Node.Tests.Codec;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
+using RaftStore.Raft.Log;
+using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Tests.Corruption;
 
@@ -30,18 +32,24 @@ public sealed class CorruptionCheckerTests
     public void EmptyState_HashedOtherwiseByAnotherBuild_QuarantinesNobody()
     {
         TestCluster cluster = new(3);
-        cluster.CreepUntil(() => cluster.LeaderOrNull?.Replica.View?.AppliedIndex == 1);
-        TestNode node = cluster.Leader;
-        foreach (TestNode other in cluster.Nodes.Where(other => other != node))
-        {
-            StateHashReport report = new(other.Id, node.Id, node.Status.Term, new StateHash(1, new string('1', 32)), StateHash.Format, WantsResponse: false);
-            byte[] frame = FrameSamples.Bytes(MessageEncoder.Encode(TestCluster.ClusterId, report, out PeerChannel channel));
-            Assert.Null(node.Replica.Receive(other.Id, channel, frame));
-        }
+        TestNode node = cluster[1];
+        (cluster[2].IsPaused, cluster[3].IsPaused) = (true, true);
+        EntryBatch noOp = EntryBatch.Seal(new EntryId(1, 1), clusterTimeMs: 0, EntryKind.NoOp, [ReadOnlyMemory<byte>.Empty]);
+        Receive(new AppendEntries(cluster[2].Id, node.Id, Term: 1, EntryId.Zero, [noOp], LeaderCommit: 1));
+        cluster.RunUntil(() => node.Status.AppliedIndex == 1, "the no-op is applied");
 
+        StateHash other = new(1, new string('1', 32));
+        Receive(new StateHashReport(cluster[2].Id, node.Id, Term: 1, other, StateHash.Format, WantsResponse: false));
+        Receive(new StateHashReport(cluster[3].Id, node.Id, Term: 1, other, StateHash.Format, WantsResponse: false));
         cluster.Run(5000);
 
         Assert.Null(node.Status.Divergence);
+
+        void Receive(Message message)
+        {
+            byte[] frame = FrameSamples.Bytes(MessageEncoder.Encode(TestCluster.ClusterId, message, out PeerChannel channel));
+            Assert.Null(node.Replica.Receive(message.From, channel, frame));
+        }
     }
 
     [Fact]
