@@ -1,6 +1,7 @@
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
+using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
 
@@ -55,7 +56,18 @@ public sealed class RulesVersionTests : IDisposable
         Assert.Equal((RulesVersion.None, _store.Current.Hash), (loaded.Current.Rules, loaded.Current.Hash));
     }
 
-    // Rules version 1 had no record in the snapshot, and a default quota of 8 GiB.
+    // Defect: a cluster of commit 63842dad could take its first automatic backup before it had raised its rules, and that backup was refused.
+    [Fact]
+    public void Snapshot_EmptyWithTheFormerDefaults_LoadsAsANewStore()
+    {
+        using KvStore former = new(new KvState(RulesVersionTable.FormerDefaults) { Rules = RulesVersion.None });
+
+        using KvStore loaded = SnapshotBytes.Load(SnapshotBytes.Write(former.Current));
+
+        Assert.Equal(_store.Current.Hash, loaded.Current.Hash);
+    }
+
+    // Rules version 1 had no record in the snapshot. Here an operator has changed a setting.
     [Theory]
     [InlineData(RulesVersion.None, "63842dad")]
     [InlineData(RulesVersion.Oldest - 1, "63842dad")]

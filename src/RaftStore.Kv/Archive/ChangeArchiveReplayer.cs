@@ -57,8 +57,8 @@ public sealed class ChangeArchiveReplayer
     /// <returns>False if the replay has reached its target, so the caller must not apply further change lists. The target is reached when a list goes beyond
     /// the target revision, or has a change after the target time. A list that was merely written after the target time does not end the replay, because its
     /// author may have been partitioned and missed earlier changes.</returns>
-    /// <exception cref="FormatException">The change list is invalid, begins after the store's revision, or does not continue the backup's history. A failed
-    /// replay leaves the store unusable.</exception>
+    /// <exception cref="FormatException">The change list is invalid or too old, begins after the store's revision, or does not continue the backup's history.
+    /// A failed replay leaves the store unusable.</exception>
     public bool Apply(ChangeArchiveReader changes)
     {
         ChangeArchiveHeader header = changes.Header;
@@ -109,6 +109,7 @@ public sealed class ChangeArchiveReplayer
             UseTables(changes);
         }
 
+        RulesVersionTable.RequireSupported(_state.Tables, hasKeys: _state.Totals.Versions > 0);
         EndRevision(publishes: true);
         return _state.Revision != header.Revision || _state.Totals.LiveKeys == header.Keys
             ? isWhole : throw Diverged($"revision {header.Revision} has {_state.Totals.LiveKeys} keys instead of {header.Keys}");

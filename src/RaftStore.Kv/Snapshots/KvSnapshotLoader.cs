@@ -305,12 +305,7 @@ public sealed class KvSnapshotLoader
             throw Invalid($"The snapshot's tables do not match the hash that it records.");
         }
 
-        // A snapshot from before a log's first command has no rules yet. Its tables are untouched, while those of rules version 1 hold other defaults.
-        if (_state.Rules < RulesVersion.Oldest && !_header.Tables.Equals(new StateTableSet().Freeze()))
-        {
-            throw new FormatException(RulesVersionTable.TooOld);
-        }
-
+        RulesVersionTable.RequireSupported(_state.Tables, hasKeys: _keysLeft > 0);
         ExpectKeyOrEnd();
     }
 

@@ -7,6 +7,10 @@ internal sealed class RulesVersionTable : StateTable
     internal const string TooOld = "The data was written under a rules version below 5, which this build does not support. To upgrade it, run the build of "
         + "commit 63842dad on it, run kvctl upgrade finalize, take a snapshot (kvctl snapshot save), and restore that with this build. See docs/upgrades.md.";
 
+    /// <summary>The settings of a new cluster of commit 63842dad. Raising its rules to version 5 changed them to <see cref="KvLimits.Default"/>.</summary>
+    internal static readonly KvLimits FormerDefaults =
+        new() { QuotaBytes = 8L << 30, MaxKeyBytes = 4096, MaxValueBytes = 1 << 20, MaxRangeKeys = 10_000, HistoryAgeMs = 600_000 };
+
     private RulesVersionView _view = new(RulesVersion.None);
 
     internal RulesVersion Version
@@ -17,6 +21,24 @@ internal sealed class RulesVersionTable : StateTable
 
     /// <inheritdoc/>
     internal override long StoredBytes => 0;
+
+    /// <summary>Checks the rules of a restored state. A state from before a log's first command is empty under any rules, and gets this build's
+    /// default settings.</summary>
+    /// <exception cref="FormatException">Something was written under a version below <see cref="RulesVersion.Oldest"/>.</exception>
+    internal static void RequireSupported(StateTableSet tables, bool hasKeys)
+    {
+        if (tables.Get<RulesVersionTable>().Version >= RulesVersion.Oldest)
+        {
+            return;
+        }
+
+        SettingsTable settings = tables.Get<SettingsTable>();
+        settings.Limits = settings.Limits == FormerDefaults ? KvLimits.Default : settings.Limits;
+        if (hasKeys || !tables.Freeze().Equals(new StateTableSet().Freeze()))
+        {
+            throw new FormatException(TooOld);
+        }
+    }
 
     internal override TableView Freeze() => _view;
 

@@ -3,6 +3,7 @@ using CsCheck;
 using RaftStore.Kv.Archive;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
@@ -27,6 +28,22 @@ public sealed class ChangeArchiveReplayerTests
         Array.ForEach(["a", "b", "c"], key => Apply(Put(key), elapsedMs: 10));
 
         Assert.Equal([1, 2, 2, 3, 4], new[] { 9, 10, 19, 20, 30 }.Select(timeMs => Restore(backup, [Archive(1)], lastTimeMs: timeMs).Revision));
+    }
+
+    // A cluster of commit 63842dad could take a backup and archive a list before it had raised its rules.
+    [Fact]
+    public void Replay_FromBeforeTheRulesWereRaised_IsRefusedOnlyIfSomethingWasWrittenThen()
+    {
+        using KvStore former = new(new KvState(RulesVersionTable.FormerDefaults) { Rules = RulesVersion.None });
+        using KvReader empty = former.OpenReader()!;
+        byte[] backup = SnapshotBytes.Write(former.Current);
+        Apply(Put("a"));
+
+        Assert.Equal(1, Restore(backup, [Write(empty, 1), Archive(1)]).KeyCount);
+
+        _store.State.Rules = RulesVersion.Oldest - 1;
+        Apply(Put("b"));
+        Assert.Equal(RulesVersionTable.TooOld, Assert.Throws<FormatException>(() => Restore(backup, [Archive(1)])).Message);
     }
 
     // Defect: the replay stopped at the first list that was written after the time.
