@@ -43,7 +43,7 @@ public sealed class ReadRetryTests
     }
 
     [Fact]
-    public async Task Get_NodeSilent_NextIsAsked()
+    public Task Get_NodeSilent_NextIsAsked() => Clients.WithEnoughTimeAsync(async timeout =>
     {
         using var silent = new ScriptedServer(_ => Reply.Silence);
         using var server = new ScriptedServer(_ => Reply.Value("hello", 3));
@@ -51,13 +51,13 @@ public sealed class ReadRetryTests
         {
             Endpoints = [silent.Endpoint, server.Endpoint],
             ClusterId = "c1",
-            Timeout = TimeSpan.FromSeconds(60),
-            AttemptTimeout = TimeSpan.FromMilliseconds(100),
+            Timeout = Eventually.Deadline,
+            AttemptTimeout = timeout / 5,
         });
 
         Assert.NotNull((await client.ReadAsync("k")).Entry);
-        Assert.NotEmpty(silent.Requests);
-    }
+        return silent.Requests.Count > 0;
+    });
 
     [Fact]
     public Task Get_OneRefusesOthersSilent_ReportsTheRefusal() => Clients.WithEnoughTimeAsync(async timeout =>
@@ -145,13 +145,13 @@ public sealed class ReadRetryTests
         using var client = Clients.Plain(new RaftStoreClientOptions
         {
             Endpoints = [server.Endpoint],
-            Timeout = TimeSpan.FromMilliseconds(300),
+            Timeout = Eventually.Deadline,
             MaxResponseBytes = 4999,
         });
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
-        Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
+        Assert.Equal((RaftStoreErrorCode.ValueTooLarge, WriteOutcome.NotApplied), (failure.Code, failure.Outcome));
     }
 
     [Fact]

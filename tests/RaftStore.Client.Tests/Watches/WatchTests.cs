@@ -91,7 +91,8 @@ public sealed class WatchTests
     public async Task Watch_AllNodesDown_RaisesAnEventAndEndsAfterMaxOutage()
     {
         using ScriptedServer server = new(_ => Endless(Change(5, "a")));
-        await using RaftStoreClient client = Clients.Default([server.Endpoint]);
+        ManualClock clock = new();
+        await using RaftStoreClient client = Clients.Default([server.Endpoint], options => options.TimeProvider = clock);
         TaskCompletionSource told = new();
         client.StateChanged += (_, _) => throw new InvalidOperationException("This must not keep the event from the next handler.");
         client.StateChanged += (_, change) => _ = change.State == RaftStoreConnectionState.Disconnected && told.TrySetResult();
@@ -100,9 +101,16 @@ public sealed class WatchTests
         Assert.True(await watch.MoveNextAsync());
 
         server.Dispose();
-
-        Assert.True((await Clients.FailsAsync(() => watch.MoveNextAsync().AsTask())).IsTransient);
+        Task<bool> next = watch.MoveNextAsync().AsTask();
         await told.Task.WaitAsync(Eventually.Deadline);
+        Assert.False(next.IsCompleted);
+
+        await Eventually.HoldsAsync("the watch ends", () =>
+        {
+            clock.Advance(TimeSpan.FromMilliseconds(100));
+            return Task.FromResult(next.IsCompleted);
+        });
+        Assert.True((await Clients.FailsAsync(() => next)).IsTransient);
     }
 
     [Fact]

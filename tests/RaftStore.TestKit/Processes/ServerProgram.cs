@@ -10,13 +10,13 @@ public static class ServerProgram
     public static string DotnetPath { get; } = Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet";
 
     /// <summary><c>raftstore.dll</c>.</summary>
-    public static string DllPath { get; } = Find("raftstore", "raftstore.dll");
+    public static string DllPath => Find("raftstore", "raftstore.dll");
 
     /// <summary>The command of the server: the program in the variable <c>RAFTSTORE</c>, such as the native build, or else <see cref="DllPath"/>.</summary>
-    public static string[] Command { get; } = Environment.GetEnvironmentVariable("RAFTSTORE") is { Length: > 0 } path ? [path] : [DotnetPath, DllPath];
+    public static string[] Command => Environment.GetEnvironmentVariable("RAFTSTORE") is { Length: > 0 } path ? [path] : [DotnetPath, DllPath];
 
     /// <summary><c>kvctl.dll</c>.</summary>
-    public static string KvctlPath { get; } = Find("kvctl", "kvctl.dll");
+    public static string KvctlPath => Find("kvctl", "kvctl.dll");
 
     private static string Find(string project, string assembly)
     {
