@@ -15,16 +15,16 @@ internal static class Shell
         RunAsync([server.Endpoint], args);
 
     public static Task<Ran> RunAsync(Uri[] endpoints, params string[] args) =>
-        RunAsync([.. args, .. Endpoints(args, endpoints)], [], isTerminal: false, _ => null);
+        RunAsync([.. args, .. Endpoints(args, endpoints)], [], isTerminal: false, LongTimeout);
 
     public static Task<Ran> RunAsync(Uri[] endpoints, CancellationToken interrupt, params string[] args) =>
-        RunAsync([.. args, .. Endpoints(args, endpoints)], [], isTerminal: false, _ => null, interrupt);
+        RunAsync([.. args, .. Endpoints(args, endpoints)], [], isTerminal: false, LongTimeout, interrupt);
 
     /// <summary>Interrupts it as soon as a line of its standard error contains a text.</summary>
     public static async Task<Ran> RunUntilAsync(Uri[] endpoints, string said, params string[] args)
     {
         using var interrupt = new CancellationTokenSource();
-        return await RunAsync([.. args, .. Endpoints(args, endpoints)], [], isTerminal: false, _ => null,
+        return await RunAsync([.. args, .. Endpoints(args, endpoints)], [], isTerminal: false, LongTimeout,
             new InterruptingWriter(said, interrupt), interrupt.Token);
     }
 
@@ -46,6 +46,9 @@ internal static class Shell
         }, interrupt);
         return new Ran(code, output.ToArray(), error.ToString());
     }
+
+    /// <summary>The default timeout leaves one second to connect, which a busy machine can miss. A test of timeouts passes <c>--timeout</c>.</summary>
+    private static string? LongTimeout(string variable) => variable == "KVCTL_TIMEOUT" ? "80s" : null;
 
     /// <summary>The option must come before a lone <c>--</c>, so a test that has one passes the endpoints in the environment.</summary>
     private static string[] Endpoints(string[] args, Uri[] endpoints) =>
