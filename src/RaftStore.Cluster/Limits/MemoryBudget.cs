@@ -40,7 +40,7 @@ internal sealed class MemoryBudget(long totalBytes)
     /// because an application may send all its puts over one connection.</summary>
     public MemoryLimiter Requests { get; } = new(totalBytes / 8) { ThresholdFactor = 7, ReservedBytes = totalBytes / 64 };
 
-    /// <summary>Limits the memory of large responses that clients have not read yet.</summary>
+    /// <summary>Limits the memory of large responses that clients have not read yet, including the new changes that watches are sending.</summary>
     public MemoryLimiter Responses { get; } = new(totalBytes / 16);
 
     /// <summary>Limits the memory of changes that watches read from history. The stall timeout for watches is long, because a watch may be blocked on the

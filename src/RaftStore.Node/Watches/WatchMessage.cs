@@ -10,6 +10,8 @@ public sealed record WatchedChange(KvItem Item, KvItem? Previous)
     /// <summary>The estimated memory overhead of a change, in bytes, on top of two copies of its keys and values.</summary>
     private const int OverheadBytes = 320;
 
+    private int _references;
+
     /// <summary>The cached encoding for etcd's API; null until a watch has encoded the change.</summary>
     public byte[]? Encoded { get; set; }
 
@@ -23,6 +25,10 @@ public sealed record WatchedChange(KvItem Item, KvItem? Previous)
     /// <summary>Copies a change out of the store.</summary>
     public static WatchedChange Copy(in KvChangeSpan change, bool withPrevious)
         => new(change.Item.ToItem(), withPrevious && change.TryGetPrevious(out KvItemSpan previous) ? previous.ToItem() : null);
+
+    /// <summary>Counts the queued messages that contain this change, so that its memory is counted only once. Thread-safe.</summary>
+    /// <returns>The new count.</returns>
+    public int AddReferences(int count) => Interlocked.Add(ref _references, count);
 }
 
 /// <summary>All changes of one revision that a watch reports. A message must not change once it is published.</summary>

@@ -6,11 +6,11 @@ namespace RaftStore.Services.Watches;
 /// <summary>All watches that share one query. The group keeps a message until every watch has read it. Each change is looked up and encoded only once per
 /// group. A watch that falls too far behind reads from history instead. Thread-safe.</summary>
 /// <param name="after">The revision after which the group starts to collect messages.</param>
-internal sealed class WatchGroup(WatchQuery query, long after)
+/// <param name="backlog">Counts the messages that the group keeps.</param>
+internal sealed class WatchGroup(WatchQuery query, long after, WatchBacklog backlog)
 {
-    /// <summary>How many bytes of messages are always kept for a slow watch. At least one message is kept, whatever its size. The watch hub decides whether a
-    /// group may keep more than this many bytes.</summary>
-    private const long GuaranteedBytes = 64 << 10;
+    /// <summary>How many bytes of messages a watch may read without a permit. Small changes then never wait for memory.</summary>
+    public const int FreeBytes = 4 << 10;
 
     /// <summary>About how many bytes of messages a watch reads at a time.</summary>
     private const long ReadBytes = 1 << 20;
@@ -19,7 +19,6 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     private readonly LinkedList<WatchStream> _caughtUp = [];
 
     private List<WatchMessage>? _unread;
-    private long _unreadBytes;
     private long _after = after;
 
     /// <summary>The key range and filters that the group's watches share.</summary>
@@ -27,9 +26,6 @@ internal sealed class WatchGroup(WatchQuery query, long after)
 
     /// <summary>The number of watches in the group.</summary>
     public int Members { get; private set; }
-
-    /// <summary>The number of unread bytes in excess of <see cref="GuaranteedBytes"/>, which <see cref="Trim"/> may discard.</summary>
-    public long ExcessBytes => Math.Max(0, Volatile.Read(ref _unreadBytes) - GuaranteedBytes);
 
     /// <summary>Counts a new watch.</summary>
     public void Join()
@@ -57,25 +53,17 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         lock (_caughtUp)
         {
             (_unread ??= []).Add(message);
-            _unreadBytes += message.MemoryBytes;
+            backlog.Add(message);
             Wake(quietUpTo: message.Revision - 1);
         }
     }
 
-    /// <summary>Discards the oldest messages, down to <see cref="GuaranteedBytes"/>. A watch that missed a discarded message reads from history
-    /// instead.</summary>
-    public void Trim()
+    /// <summary>Discards the messages up to a revision. A watch that missed a discarded message reads from history instead.</summary>
+    public void Trim(long upTo)
     {
         lock (_caughtUp)
         {
-            int count = 0;
-            for (; _unreadBytes > GuaranteedBytes && count < _unread!.Count - 1; count++)
-            {
-                _unreadBytes -= _unread[count].MemoryBytes;
-                _after = _unread[count].Revision;
-            }
-
-            _unread?.RemoveRange(0, count);
+            Discard(upTo);
         }
     }
 
@@ -95,32 +83,42 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     {
         lock (_caughtUp)
         {
-            (_unread, _unreadBytes, _after) = (null, 0, revision);
+            Discard(upTo: long.MaxValue);
+            _after = revision;
             Wake(quietUpTo);
         }
     }
 
     /// <summary>Finds the messages after a watch's revision.</summary>
+    /// <param name="permitBytes">The size of the watch's memory permit; null if it has none.</param>
     /// <param name="hasAll">True if the watch has now read all messages. A watch that has read all messages is woken when the next one is published.</param>
+    /// <param name="neededBytes">If not 0, nothing was read, because the watch first needs a permit of this size.</param>
     /// <returns>False if some of the messages were already discarded.</returns>
-    public bool TryRead(LinkedListNode<WatchStream> member, List<WatchMessage> into, out bool hasAll)
+    public bool TryRead(LinkedListNode<WatchStream> member, List<WatchMessage> into, long? permitBytes, out bool hasAll, out long neededBytes)
     {
         lock (_caughtUp)
         {
-            hasAll = false;
+            (hasAll, neededBytes) = (false, 0);
             if (member.Value.Revision < _after)
             {
                 return false;
             }
 
             ReadOnlySpan<WatchMessage> rest = MessagesAfter(member.Value.Revision);
-            for (long bytes = 0; bytes < ReadBytes && !rest.IsEmpty; rest = rest[1..])
+            (int count, long bytes, long maxBytes) = (0, 0, Math.Min(permitBytes ?? ReadBytes, ReadBytes));
+            for (; count < rest.Length && (count == 0 || bytes + rest[count].MemoryBytes <= maxBytes); count++)
             {
-                into.Add(rest[0]);
-                bytes += rest[0].MemoryBytes;
+                bytes += rest[count].MemoryBytes;
             }
 
-            hasAll = rest.IsEmpty;
+            if (bytes > Math.Max(permitBytes ?? 0, FreeBytes))
+            {
+                neededBytes = bytes;
+                return true;
+            }
+
+            into.AddRange(rest[..count]);
+            hasAll = count == rest.Length;
             if (hasAll && member.List is null)
             {
                 _caughtUp.AddLast(member);
@@ -164,9 +162,22 @@ internal sealed class WatchGroup(WatchQuery query, long after)
 
     private void ForgetIfRead()
     {
-        if (_caughtUp.Count == Members && _unread is [.., var last])
+        if (_caughtUp.Count == Members)
         {
-            (_unread, _unreadBytes, _after) = (null, 0, last.Revision);
+            Discard(upTo: long.MaxValue);
         }
+    }
+
+    private void Discard(long upTo)
+    {
+        int count = 0;
+        for (; count < _unread?.Count && _unread[count].Revision <= upTo; count++)
+        {
+            backlog.Remove(_unread[count]);
+            _after = _unread[count].Revision;
+        }
+
+        _unread?.RemoveRange(0, count);
+        _unread = _unread is [] ? null : _unread;
     }
 }

@@ -51,17 +51,16 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>Each group's message for the current revision; null if the message was too large.</summary>
     private readonly Dictionary<WatchGroup, WatchMessage?> _open = [];
     private readonly HashSet<WatchGroup> _told = [];
+    private readonly WatchBacklog _backlog = new();
 
-    /// <summary>The watch groups whose unread messages exceed the guaranteed buffer size of a group. The groups are listed in the order in which they fell
-    /// behind.</summary>
-    private readonly OrderedDictionary<WatchGroup, bool> _backlogged = [];
-
-    /// <summary>The limit on the total unread bytes of backlogged groups. Without a backlog, a burst of large values would force a watch to read from history,
-    /// which may already be compacted.</summary>
+    /// <summary>The limit on the total size of unread messages. Without a backlog, a burst of large values would force a watch to read from history, which may
+    /// already be compacted.</summary>
     private readonly long _maxBacklogBytes = host.Budget.WatchBacklogBytes;
 
-    /// <summary>An upper bound on the total unread bytes of the watch groups that have fallen behind.</summary>
-    private long _backlogBytes;
+    /// <summary>The size of the largest revision since the backlog was last within its limit. The backlog may exceed its limit by this much, so that a watch
+    /// that is up to date has time to take a revision that is larger than the limit.</summary>
+    private long _largestBytes;
+    private long _trimmedUpTo;
     private long _openRevision;
     private long _openBytes;
 
@@ -86,16 +85,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     public long Seen => Volatile.Read(ref _seen);
 
     /// <summary>About how many bytes of messages wait for slow watches.</summary>
-    public long BacklogBytes
-    {
-        get
-        {
-            lock (_gate)
-            {
-                return _backlogged.Keys.Sum(group => group.ExcessBytes);
-            }
-        }
-    }
+    public long BacklogBytes => _backlog.Bytes;
 
     /// <summary>Adds a watch.</summary>
     /// <param name="query">The keys and filters of the watch.</param>
@@ -115,7 +105,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 
             if (_index.Get(query) is not { } group)
             {
-                group = new WatchGroup(query, _seen);
+                group = new WatchGroup(query, _seen, _backlog);
                 _index.Add(group);
             }
 
@@ -135,7 +125,6 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
             if (group.Members == 0)
             {
                 _index.Remove(group);
-                _backlogged.Remove(group);
             }
         }
     }
@@ -262,7 +251,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
             }
         }
 
-        if (_openBytes > host.Budget.Watches.MaxPermitBytes)
+        if (_openBytes > host.Budget.Responses.MaxPermitBytes)
         {
             DropLargestMessages();
         }
@@ -277,7 +266,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         _openBytes = 0;
         foreach ((WatchGroup group, WatchMessage? message) in _open.OrderBy(open => open.Value?.MemoryBytes))
         {
-            bool fits = _openBytes + message?.MemoryBytes <= host.Budget.Watches.MaxPermitBytes / 2;
+            bool fits = _openBytes + message?.MemoryBytes <= host.Budget.Responses.MaxPermitBytes / 2;
             _openBytes += fits ? message!.MemoryBytes : 0;
             _open[group] = fits ? message : null;
         }
@@ -292,6 +281,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 
     private void Publish()
     {
+        long beforeBytes = _backlog.Bytes;
         foreach ((WatchGroup group, WatchMessage? message) in _open)
         {
             if (message is null)
@@ -302,38 +292,24 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 
             group.Publish(message);
             _told.Add(group);
-            if (group.ExcessBytes > 0)
-            {
-                _backlogged[group] = true;
-                _backlogBytes += message.MemoryBytes;
-            }
         }
 
         _open.Clear();
-        if (_backlogBytes > _maxBacklogBytes)
+        _largestBytes = Math.Max(beforeBytes > _maxBacklogBytes ? _largestBytes : 0, _backlog.Bytes - beforeBytes);
+        if (_backlog.Bytes - _largestBytes > _maxBacklogBytes)
         {
-            TrimBacklogs();
+            TrimBacklog();
         }
     }
 
-    /// <summary>Discards unread messages until a quarter of the backlog's memory limit is free. Discarding starts with the group that fell behind
-    /// earliest.</summary>
-    private void TrimBacklogs()
+    /// <summary>Discards the older half of the revisions, repeatedly, until a quarter of the backlog's limit is free. The newest revision always
+    /// stays.</summary>
+    private void TrimBacklog()
     {
-        WatchGroup[] groups = [.. _backlogged.Keys];
-        _backlogged.Clear();
-        _backlogBytes = groups.Sum(group => group.ExcessBytes);
-        foreach (WatchGroup group in groups.Where(group => group.ExcessBytes > 0))
+        for (long kept = (_openRevision - _trimmedUpTo) / 2; kept > 0 && _backlog.Bytes - _largestBytes > _maxBacklogBytes / 4 * 3; kept /= 2)
         {
-            if (_backlogBytes > _maxBacklogBytes / 4 * 3)
-            {
-                _backlogBytes -= group.ExcessBytes;
-                group.Trim();
-            }
-            else
-            {
-                _backlogged[group] = true;
-            }
+            _trimmedUpTo = _openRevision - kept;
+            _index.ForEach(group => group.Trim(_trimmedUpTo));
         }
     }
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Node.Runtime;
@@ -14,6 +15,9 @@ internal sealed class WatchStream : IDisposable
     /// <summary>How often a watch that starts at a future revision checks whether a revision bump has skipped that revision.</summary>
     private const int FutureCheckIntervalMs = 1000;
 
+    /// <summary>An idle watch keeps a list for at most this many messages. Otherwise one burst would leave every watch with a long, empty list.</summary>
+    private const int MaxIdleCapacity = 16;
+
     private readonly NodeHost _host;
     private readonly WatchHub _hub;
     private readonly WatchGroup _group;
@@ -24,14 +28,14 @@ internal sealed class WatchStream : IDisposable
     private readonly int _stallsAtStart;
     private readonly long _revisionLeadAtStart;
     private bool _isInFuture;
-    private bool _readsHistory;
+    private bool _hasTurn;
     private TaskCompletionSource _woken = NewSignal();
     private AuthView _rules;
     private long _handled;
     private long _quietUpTo;
     private bool _isCancelled;
 
-    // The memory permit for the messages read from history. The permit reserves memory for messages that the caller still holds or is about to receive.
+    // The permit reserves memory for messages that the caller still holds or is about to receive.
     private MemoryLimiter.Permit? _permit;
 
     /// <summary>Begins a watch.</summary>
@@ -52,7 +56,7 @@ internal sealed class WatchStream : IDisposable
         _stallsAtStart = hub.Stalls;
         _revisionLeadAtStart = RevisionLead(view);
         _isInFuture = after > view.Revision;
-        _readsHistory = after < view.Revision;
+        ReadsHistory = after < view.Revision;
         Revision = after;
         _handled = after;
     }
@@ -73,6 +77,14 @@ internal sealed class WatchStream : IDisposable
     /// this watch as a separate consumer.</summary>
     public object? MemoryOwner { get; set; }
 
+    /// <summary>A semaphore shared by the watches that write to one response; null if this watch has the response to itself. Only the watch that holds it asks
+    /// for a permit. The others could not send their messages anyway, so they leave them in the backlog.</summary>
+    public SemaphoreSlim? Turn { get; set; }
+
+    /// <summary>True if the last messages came from history, and count against <see cref="MemoryBudget.Watches"/>. New changes count against
+    /// <see cref="MemoryBudget.Responses"/> instead, so that they never wait behind watches that catch up.</summary>
+    public bool ReadsHistory { get; private set; }
+
     /// <summary>The first revision at which the client can start a new watch after this one has ended. The value is 0 unless the watch ended because its next
     /// changes were compacted or too large for the memory budget.</summary>
     public long ResumeAt { get; private set; }
@@ -87,7 +99,9 @@ internal sealed class WatchStream : IDisposable
     public bool IsStalled => _hub.Stalls != _stallsAtStart
         && (_hub.Stall == WatchStallReason.Behind || (_hub.Stall == WatchStallReason.NoLeader && NeedsLeader));
 
-    /// <summary>Waits for changes.</summary>
+    private MemoryLimiter Memory => ReadsHistory ? _host.Budget.Watches : _host.Budget.Responses;
+
+    /// <summary>Waits for changes. The messages count against the memory budget until the next call, so the caller must have dropped them by then.</summary>
     /// <param name="into">Receives the messages. No messages are added if the wait times out, or if the watch has ended (<see cref="ResumeAt"/>,
     /// <see cref="IsStalled"/>).</param>
     /// <param name="timeout">How long to wait.</param>
@@ -97,6 +111,11 @@ internal sealed class WatchStream : IDisposable
         long waitsUntilMs = _host.Clock.NowMs + (long)timeout.TotalMilliseconds;
         Volatile.Write(ref _handled, Revision);
         ReleasePermit();
+        if (into is { Count: 0, Capacity: > MaxIdleCapacity })
+        {
+            into.Capacity = 0;
+        }
+
         await YieldIfBehind();
         while (!TryRead(into, out int retryMs, out long neededBytes))
         {
@@ -115,7 +134,7 @@ internal sealed class WatchStream : IDisposable
 
             if (neededBytes > 0)
             {
-                _permit = await _host.Budget.Watches.AcquireAsync(MemoryOwner ?? this, neededBytes, TimeSpan.FromMilliseconds(leftMs), cancellationToken);
+                await ReserveAsync(neededBytes, TimeSpan.FromMilliseconds(leftMs), cancellationToken);
             }
             else if (retryMs > 0)
             {
@@ -171,21 +190,31 @@ internal sealed class WatchStream : IDisposable
 
     private static void Signal(object? watch) => Volatile.Read(ref ((WatchStream)watch!)._woken).TrySetResult();
 
-    private ScanTimeSlice YieldIfBehind() => _readsHistory ? Fairness.NextTimeSlice(_caller) : default;
+    private ScanTimeSlice YieldIfBehind() => ReadsHistory ? Fairness.NextTimeSlice(_caller) : default;
 
     /// <summary>Reads the available messages without waiting.</summary>
     /// <param name="retryMs">The longest wait before the next read, if there are no messages.</param>
-    /// <param name="neededBytes">How many bytes of the memory budget the caller must reserve before the watch can read history; 0 for none.</param>
+    /// <param name="neededBytes">How many bytes of the memory budget the caller must reserve before the watch can read; 0 for none.</param>
     /// <returns>False if there is nothing new.</returns>
     private bool TryRead(List<WatchMessage> into, out int retryMs, out long neededBytes)
     {
-        neededBytes = 0;
-
         // Read the hub's revision before reading the group's messages. A message that is published in the meantime is not missed: either TryRead returns the
         // message, or the message wakes this watch.
         retryMs = _isInFuture ? FutureCheckIntervalMs : int.MaxValue;
         long seen = _hub.Seen;
-        bool isInGroup = _group.TryRead(_member, into, out bool hasAll);
+        bool isInGroup = _group.TryRead(_member, into, ReadsHistory ? null : _permit?.Bytes, out bool hasAll, out neededBytes);
+        if (ReadsHistory == isInGroup)
+        {
+            // The watch has caught up or fallen behind, so its permit is from the wrong limiter.
+            ReleasePermit();
+            ReadsHistory = !isInGroup;
+        }
+
+        if (neededBytes > 0 && _permit is null && TryReserve(neededBytes))
+        {
+            return TryRead(into, out retryMs, out neededBytes);
+        }
+
         if (_isInFuture && _host.StartedReplica.View is { } latest && latest.Revision >= Revision)
         {
             _isInFuture = false;
@@ -199,10 +228,8 @@ internal sealed class WatchStream : IDisposable
             }
         }
 
-        _readsHistory = !isInGroup;
         if (isInGroup)
         {
-            ReleasePermit();
             CheckPermissions(_host.StartedReplica.View);
             Revision = Math.Max(Revision, Math.Max(hasAll ? seen : 0, into.Count > 0 ? into[^1].Revision : 0));
             return into.Count > 0;
@@ -233,10 +260,8 @@ internal sealed class WatchStream : IDisposable
 
     private bool TryReadHistory(KvReader reader, List<WatchMessage> into, out long neededBytes)
     {
-        MemoryLimiter memory = _host.Budget.Watches;
-        neededBytes = Math.Min(PieceBytes, memory.CapacityBytes / 4);
-        _permit ??= memory.TryAcquire(MemoryOwner ?? this, neededBytes);
-        if (_permit is null)
+        neededBytes = Math.Min(PieceBytes, Memory.CapacityBytes / 4);
+        if (!TryReserve(neededBytes))
         {
             return false;
         }
@@ -253,14 +278,33 @@ internal sealed class WatchStream : IDisposable
         }
 
         _permit.ShrinkTo(into.Sum(message => message.MemoryBytes));
-        ResumeAt = neededBytes > memory.MaxPermitBytes ? Math.Max(Revision + 2, reader.View.WatchableRevision) : 0;
+        ResumeAt = neededBytes > Memory.MaxPermitBytes ? Math.Max(Revision + 2, reader.View.WatchableRevision) : 0;
         return into.Count > 0 || ResumeAt > 0;
+    }
+
+    [MemberNotNullWhen(true, nameof(_permit))]
+    private bool TryReserve(long bytes)
+    {
+        _hasTurn = _hasTurn || Turn is null || Turn.Wait(0);
+        _permit ??= _hasTurn ? Memory.TryAcquire(MemoryOwner ?? this, bytes) : null;
+        return _permit is not null;
+    }
+
+    private async Task ReserveAsync(long bytes, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        _hasTurn = Turn is null || await Turn.WaitAsync(timeout, cancellationToken);
+        _permit = _hasTurn ? await Memory.AcquireAsync(MemoryOwner ?? this, bytes, timeout, cancellationToken) : null;
     }
 
     private void ReleasePermit()
     {
         _permit?.Dispose();
-        _permit = null;
+        if (_hasTurn)
+        {
+            Turn?.Release();
+        }
+
+        (_permit, _hasTurn) = (null, false);
     }
 
     /// <summary>Checks the caller's permissions again if the rules have changed.</summary>

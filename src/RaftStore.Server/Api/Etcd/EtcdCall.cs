@@ -12,4 +12,7 @@ internal readonly record struct EtcdCall(ServiceCallContext Service, Cancellatio
     /// <summary>The HTTP request, or null for an internal call. The response to an internal call must not contain a
     /// <see cref="DeferredKeyValueList"/>.</summary>
     public HttpContext? Http { get; init; }
+
+    /// <summary>For a stream, the connection that is charged for its unread messages; otherwise null.</summary>
+    public object? MemoryOwner { get; init; }
 }

@@ -1,5 +1,6 @@
 using RaftStore.Etcd;
 using RaftStore.Kv;
+using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
@@ -35,7 +36,7 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
     {
         CheckLeader(context);
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, node.Stopping);
-        Task responding = handler(call with { Cancelled = end.Token });
+        Task responding = handler(call with { Cancelled = end.Token, MemoryOwner = ResponseMemoryLimiter.OwnerOf(context) });
         Task lost = WantsLeader(context)
             ? node.WhenLeaderIsLostAsync(MaxTimeouts * settings.MinElectionTimeoutMs).WaitAsync(end.Token) : Task.Delay(Timeout.Infinite, end.Token);
         Task first = await Task.WhenAny(responding, lost);

@@ -126,7 +126,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
         return true;
     }
 
-    /// <summary>Waits until there is enough memory to send a watch response. Dispose of the permit when the client has read the response.</summary>
+    /// <summary>Waits until there is enough memory to send past changes. Dispose of the permit when the client has read the response.</summary>
     public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
         ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
 

@@ -2,7 +2,6 @@ using System.Runtime.ExceptionServices;
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Node.Watches;
-using RaftStore.Server.Middleware;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;
@@ -42,13 +41,16 @@ internal sealed class WatchSession(
     /// <summary>Guards the response stream and the set of watches.</summary>
     private readonly SemaphoreSlim _sendLock = new(1, 1);
 
+    /// <inheritdoc cref="WatchStream.Turn"/>
+    private readonly SemaphoreSlim _turn = new(1, 1);
+
     private readonly Dictionary<long, EtcdWatcher> _watches = [];
 
     /// <summary>As in etcd, a watch that was ended by a compaction keeps its id until the client cancels the watch.</summary>
     private readonly HashSet<long> _compacted = [];
 
     private readonly List<Task> _tasks = [];
-    private readonly object _memoryOwner = call.Http is { } http ? ResponseMemoryLimiter.OwnerOf(http) : new object();
+    private readonly object _memoryOwner = call.MemoryOwner ?? new object();
     private long _nextId;
     private bool _isProgressPending;
     private volatile ExceptionDispatchInfo? _failure;
@@ -81,6 +83,7 @@ internal sealed class WatchSession(
         await _end.CancelAsync();
         await Task.WhenAll(_tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _sendLock.Dispose();
+        _turn.Dispose();
         _end.Dispose();
     }
 
@@ -204,6 +207,7 @@ internal sealed class WatchSession(
             stream.PieceBytes = MaxHistoryBytes;
             stream.NeedsLeader = false;
             stream.MemoryOwner = _memoryOwner;
+            stream.Turn = _turn;
             EtcdWatcher watch = new(id, request, stream, header.Revision, _end.Token);
             _watches.Add(id, watch);
             _tasks.Add(FollowAsync(watch));
@@ -252,7 +256,8 @@ internal sealed class WatchSession(
                     // The call.Http property is set for gRPC streams, and is null for JSON streams.
                     foreach ((WatchResponse response, long last, long bytes) in watch.ToResponses(messages, isEncoded: call.Http is not null))
                     {
-                        await SendAsync(response with { Header = node.HeaderAt(last) }, watch, bytes);
+                        // For new changes, the watch already holds a permit for the response.
+                        await SendAsync(response with { Header = node.HeaderAt(last) }, watch, watch.Stream.ReadsHistory ? bytes : 0);
                     }
                 }
                 else if (watch.Stream.IsStalled)
