@@ -14,9 +14,13 @@ public readonly ref struct KvChangeSpan
 {
     private readonly VersionStore _store;
 
-    internal KvChangeSpan(VersionStore store, KvItemSpan item)
+    /// <summary>The work done under the read lock so far. Previous items count too, because a short delete can have a long previous value.</summary>
+    private readonly ref int _batchCost;
+
+    internal KvChangeSpan(VersionStore store, KvItemSpan item, ref int batchCost)
     {
         _store = store;
+        _batchCost = ref batchCost;
         Item = item;
     }
 
@@ -29,6 +33,7 @@ public readonly ref struct KvChangeSpan
     {
         KeyVersion? found = Item.Version == 1 ? null : _store.Find(Item.Key, ChangeId.EndOf(Item.ModRevision - 1));
         previous = found is { IsTombstone: false } version ? version.AsSpan() : default;
+        _batchCost += previous.Length >> 10;
         return previous.Version > 0;
     }
 }
@@ -122,22 +127,28 @@ public sealed class KvReader : IDisposable
     /// <summary>Passes the changes after a revision to a visitor, in the order in which they were made.</summary>
     /// <param name="revision">The revision after which to start. The starting revision must be at least <c>FirstChange - 1</c>, and at most the view's
     /// revision.</param>
+    /// <param name="afterBatch">Called without the store's lock after each batch of about 256 changes or 256 KiB. The visitor runs under the lock, so any work
+    /// beyond copying belongs here.</param>
     /// <returns>False if the visitor stopped.</returns>
-    public bool VisitChanges(long revision, ChangeVisitor visitor)
+    public bool VisitChanges(long revision, ChangeVisitor visitor, Action? afterBatch = null)
     {
         for ((long position, long end) = (FindFirstChange(revision), View.ChangeCount); position < end;)
         {
             NoteProgress();
-            using StoreLock.LockScope scope = Store.EnterRead(ChangeId.EndOf(revision));
-            for (int cost = 0; position < end && cost < VersionStore.ReadBatch; position++)
+            using (Store.EnterRead(ChangeId.EndOf(revision)))
             {
-                KvItemSpan item = Store.EventAt(position).AsSpan();
-                cost += 1 + (item.Length >> 10);
-                if (!visitor(new KvChangeSpan(Store, item)))
+                for (int cost = 0; position < end && cost < VersionStore.ReadBatch; position++)
                 {
-                    return false;
+                    KvItemSpan item = Store.EventAt(position).AsSpan();
+                    cost += 1 + (item.Length >> 10);
+                    if (!visitor(new KvChangeSpan(Store, item, ref cost)))
+                    {
+                        return false;
+                    }
                 }
             }
+
+            afterBatch?.Invoke();
         }
 
         return true;

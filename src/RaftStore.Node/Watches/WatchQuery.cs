@@ -24,7 +24,10 @@ public sealed class WatchQuery(KeyRange keys)
     public bool Utf8 { get; init; }
 
     /// <summary>Whether a change belongs to this watch.</summary>
-    public bool Wants(in KvItemSpan change) => (change.Version == 0 ? HasDeletes : HasPuts) && Keys.Contains(change.Key);
+    public bool Wants(in KvItemSpan change) => WantsVersion(change.Version) && Keys.Contains(change.Key);
+
+    /// <summary>Whether the filters accept a change with this version number, which is 0 for a deletion.</summary>
+    public bool WantsVersion(long version) => version == 0 ? HasDeletes : HasPuts;
 
     /// <summary>Orders queries by the start of their key range, and then by their other fields.</summary>
     /// <returns>0 if the queries are equal.</returns>

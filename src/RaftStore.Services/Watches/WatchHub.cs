@@ -48,6 +48,9 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private readonly WatchIndex _index = new();
     private readonly List<WatchGroup> _found = [];
 
+    /// <summary>The changes that have been copied out of the store, but not dispatched yet.</summary>
+    private readonly List<WatchedChange> _copied = [];
+
     /// <summary>Each group's message for the current revision; null if the message was too large.</summary>
     private readonly Dictionary<WatchGroup, WatchMessage?> _open = [];
     private readonly HashSet<WatchGroup> _told = [];
@@ -68,6 +71,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private KvReader? _unseen;
     private long _seen;
     private int _watches;
+    private int _watchesWithPrevious;
     private bool _isFollowing;
     private long _nextCheckMs;
     private WatchStallReason _suspected;
@@ -111,6 +115,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 
             group.Join();
             _watches++;
+            _watchesWithPrevious += query.WantsPrevious ? 1 : 0;
             return group;
         }
     }
@@ -122,6 +127,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         {
             group.Leave(member);
             _watches--;
+            _watchesWithPrevious -= group.Query.WantsPrevious ? 1 : 0;
             if (group.Members == 0)
             {
                 _index.Remove(group);
@@ -213,15 +219,33 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 
         if (_seen < reader.View.Revision)
         {
-            reader.VisitChanges(_seen, Add);
+            reader.VisitChanges(_seen, Copy, Dispatch);
             Publish();
             Volatile.Write(ref _seen, reader.View.Revision);
         }
     }
 
+    /// <summary>Copies a change if its key is watched. This runs under the store's read lock, which stops the event loop, so its cost must not grow with the
+    /// number of watches.</summary>
+    private bool Copy(in KvChangeSpan change)
+    {
+        if (_index.Covers(change.Item.Key))
+        {
+            _copied.Add(WatchedChange.Copy(change, withPrevious: _watchesWithPrevious > 0));
+        }
+
+        return true;
+    }
+
+    private void Dispatch()
+    {
+        _copied.ForEach(Add);
+        _copied.Clear();
+    }
+
     /// <summary>Adds a change to the messages of the matching groups. All groups share at most two copies of the change: one with the key's previous value, and
     /// one without.</summary>
-    private bool Add(in KvChangeSpan change)
+    private void Add(WatchedChange change)
     {
         if (change.Item.ModRevision != _openRevision)
         {
@@ -230,11 +254,11 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         }
 
         _found.Clear();
-        _index.Find(change.Item.Key, _found);
+        _index.Find(change.Item.Key.Span, _found);
         (WatchedChange? alone, WatchedChange? withPrevious) = (null, null);
         foreach (WatchGroup group in _found)
         {
-            if (!group.Query.Wants(change.Item))
+            if (!group.Query.WantsVersion(change.Item.Version))
             {
                 continue;
             }
@@ -246,7 +270,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 
             if (message is not null)
             {
-                message.Add(group.Query.WantsPrevious ? withPrevious ??= Copy(change, true) : alone ??= Copy(change, false));
+                message.Add(group.Query.WantsPrevious ? withPrevious ??= Count(change) : alone ??= Count(new WatchedChange(change.Item, null)));
                 _openBytes += sizeof(long);
             }
         }
@@ -255,8 +279,6 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         {
             DropLargestMessages();
         }
-
-        return true;
     }
 
     /// <summary>Drops the current revision's largest messages until the rest fit into half the memory limit. A watch whose message was dropped reads the
@@ -272,11 +294,10 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         }
     }
 
-    private WatchedChange Copy(in KvChangeSpan change, bool withPrevious)
+    private WatchedChange Count(WatchedChange change)
     {
-        WatchedChange copy = WatchedChange.Copy(change, withPrevious);
-        _openBytes += WatchedChange.MemoryOf(1, copy.Bytes);
-        return copy;
+        _openBytes += WatchedChange.MemoryOf(1, change.Bytes);
+        return change;
     }
 
     private void Publish()

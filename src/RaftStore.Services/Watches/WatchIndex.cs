@@ -40,6 +40,19 @@ internal sealed class WatchIndex
     /// <summary>Finds the groups whose key range includes the key.</summary>
     public void Find(ReadOnlySpan<byte> key, List<WatchGroup> into) => Find(_root, key, into);
 
+    /// <summary>True if the range of any group includes the key. O(log n), however many groups there are for that key.</summary>
+    public bool Covers(ReadOnlySpan<byte> key)
+    {
+        // If a range on the left ends after the key but does not include it, then it starts after the key, and so do all ranges on the right.
+        IntervalNode? node = _root;
+        while (node is not null && !node.Query.Keys.Contains(key))
+        {
+            node = node.Left?.Reaches(key) == true ? node.Left : node.Right;
+        }
+
+        return node is not null;
+    }
+
     /// <summary>Calls an action for every group.</summary>
     public void ForEach(Action<WatchGroup> action) => ForEach(_root, action);
 

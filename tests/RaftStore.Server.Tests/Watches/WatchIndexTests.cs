@@ -35,6 +35,7 @@ public sealed class WatchIndexTests
             List<WatchGroup> found = [];
             index.Find(key, found);
             Assert.Equal(all.Where(group => group.Query.Keys.Contains(key)), found.OrderBy(all.IndexOf));
+            Assert.Equal(found.Count > 0, index.Covers(key));
         }
 
         all.ForEach(index.Remove);

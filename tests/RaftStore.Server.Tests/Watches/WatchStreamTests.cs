@@ -1,5 +1,8 @@
 using System.Net.Http.Json;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Etcd;
 using RaftStore.Kv;
+using RaftStore.Kv.Reads;
 using RaftStore.Node.Watches;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
@@ -59,6 +62,24 @@ public sealed class WatchStreamTests
             Assert.Same(read, Assert.Single(await ReadAsync(second, 1)));
             return new WeakReference(read);
         }
+    }
+
+    [Fact]
+    public async Task Changes_ShortDeletesOfLongValues_ReleaseTheLockAfterEach()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller writer = new(server.BaseAddress);
+        await writer.PutAsync("a", new string('a', 300_000));
+        long before = await writer.PutAsync("b", new string('b', 300_000));
+        await writer.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = EtcdCaller.Bytes("a"), RangeEnd = EtcdCaller.Bytes("c") });
+        using WatchStream applied = await WatchAsync(server, "any");
+        using KvReader reader = server.Service<NodeHost>().StartedReplica.OpenReader(ReaderKind.Node)!;
+        List<bool> found = [];
+
+        // The store's lock is not recursive, so this read would throw if the lock were still held.
+        reader.VisitChanges(before, (in KvChangeSpan change) => change.TryGetPrevious(out _), () => found.Add(reader.TryGet("a"u8, before, out _)));
+
+        Assert.Equal([true, true], found);
     }
 
     private static async Task<WatchStream> WatchAsync(TestServer server, string key) => (await server.Service<WatchService>()
