@@ -120,6 +120,7 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
             if (response.Events is null or [])
             {
                 progress = response.Header!.Revision;
+                Assert.True(progress >= seen.LastOrDefault(), $"progress up to {progress} comes after revision {seen.LastOrDefault()}");
                 if (seen.Count > 0)
                 {
                     told.TrySetResult();
@@ -131,6 +132,34 @@ public sealed class EtcdWatchTests(OneNode node) : IDisposable
 
         Assert.Equal((await Task.WhenAll(writing)).SelectMany(revisions => revisions).Order(), seen);
     }
+
+    // Defect: each poll read a newer revision, which the watches of a busy node had never reached.
+    [Fact]
+    public Task Progress_WritesWhileItWaits_KeepsItsRevisionAndALaterRequestGetsTheirs() => Eventually.HoldsAsync("the first revision is kept", async () =>
+    {
+        string key = OneNode.Key();
+        using var stream = _etcd.Open(EtcdMethods.Watch);
+
+        // A watch of a future revision holds the notification back.
+        await CreateAsync(stream, new WatchCreateRequest { Key = Bytes(key), StartRevision = long.MaxValue / 2 });
+        Assert.True((await NextAsync(stream)).Created);
+        await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
+        long written = 0;
+        for (int i = 0; i < 20; i++)
+        {
+            written = await _etcd.PutAsync(key, "v");
+        }
+
+        await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
+        await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest() });
+        Assert.True((await NextAsync(stream)).Canceled);
+
+        long first = (await NextAsync(stream)).Header!.Revision;
+        Assert.InRange((await NextAsync(stream)).Header!.Revision, written, long.MaxValue);
+
+        // On a busy machine, all the writes may have come before the node read its revision.
+        return first < written;
+    });
 
     private static WatchCreateRequest Of(string prefix) => new() { Key = Bytes(prefix), RangeEnd = Bytes(prefix[..^1] + (char)(prefix[^1] + 1)) };
 

@@ -26,12 +26,15 @@ internal sealed class WatchSession(
     /// <summary>The maximum number of ids to remember for watches that a compaction has ended. Some clients never cancel a compacted watch.</summary>
     private const int MaxCompacted = 10_000;
 
+    /// <summary>The polling delay grows by this factor, so that polling adds about an eighth to the time that a progress request waits.</summary>
+    private const double ProgressBackoff = 1.125;
+
     /// <summary>How long the stream of an unauthenticated client stays open. An unauthenticated client cannot create watches.</summary>
     private static readonly TimeSpan UnauthenticatedLifetime = TimeSpan.FromSeconds(8);
 
     private static readonly TimeSpan LongTime = TimeSpan.FromHours(1);
 
-    /// <summary>The initial polling delay while a progress request waits for all changes to be sent. The delay doubles after each poll.</summary>
+    /// <summary>The initial polling delay while a progress request waits for all changes to be sent.</summary>
     private static readonly TimeSpan ProgressDelay = TimeSpan.FromMilliseconds(5);
 
     private static readonly TimeSpan MaxProgressDelay = TimeSpan.FromSeconds(1);
@@ -52,7 +55,10 @@ internal sealed class WatchSession(
     private readonly List<Task> _tasks = [];
     private readonly object _memoryOwner = call.MemoryOwner ?? new object();
     private long _nextId;
-    private bool _isProgressPending;
+    private int _progressRequests;
+
+    /// <summary>The highest revision from which the client may resume one of its watches.</summary>
+    private long _sentRevision;
     private volatile ExceptionDispatchInfo? _failure;
 
     /// <summary>Handles the client's requests until it disconnects.</summary>
@@ -105,10 +111,9 @@ internal sealed class WatchSession(
             {
                 await EndAsync(cancel.WatchId, new WatchResponse { WatchId = cancel.WatchId, Canceled = true });
             }
-            else if (request.ProgressRequest is not null && !_isProgressPending && call.Service.Caller.Refusal is null)
+            else if (request.ProgressRequest is not null && call.Service.Caller.Refusal is null && Interlocked.Increment(ref _progressRequests) == 1)
             {
-                _isProgressPending = true;
-                _tasks.Add(SendProgressAsync());
+                _tasks.Add(ServeProgressRequestsAsync());
             }
         }
 
@@ -194,6 +199,7 @@ internal sealed class WatchSession(
 
             long id = request.WatchId != 0 ? request.WatchId : FreeId();
             ResponseHeader header = request.StartRevision == 0 && stream is not null ? node.HeaderAt(stream.Revision) : node.Header();
+            _sentRevision = Math.Max(_sentRevision, header.Revision);
             await responses.WriteAsync(new WatchResponse { Header = header, WatchId = id, Created = true }, _end.Token);
             if (stream is null)
             {
@@ -292,18 +298,30 @@ internal sealed class WatchSession(
         }
     }
 
+    /// <summary>Requests that arrive while a notification is pending share the next one, because the pending one may have an older revision.</summary>
+    private async Task ServeProgressRequestsAsync()
+    {
+        for (int count = 1; count > 0; count = Interlocked.Add(ref _progressRequests, -count))
+        {
+            await SendProgressAsync();
+        }
+    }
+
     /// <summary>Sends a progress notification. A progress notification tells the client that every watch on the stream has sent all changes up to the given
     /// revision.</summary>
     private async Task SendProgressAsync()
     {
         // Poll with exponential backoff, because a watch that starts at a future revision can delay the notification for a long time.
         TimeSpan pause = ProgressDelay;
-        for (bool isSent = false; !isSent; pause = pause < MaxProgressDelay ? pause * 2 : pause)
+        long? requested = null;
+        for (bool isSent = false; !isSent; pause = pause < MaxProgressDelay ? pause * ProgressBackoff : pause)
         {
             await Task.Delay(pause, _end.Token);
 
-            // The read is linearizable while there is a leader, because the client may know of writes that this node has not applied yet.
-            if ((await store.ReadAsync(call.Service, new ReadConstraints(IsStale: node.Status.IsLeaderless))).View is not { Revision: var revision })
+            // The read is linearizable while there is a leader, because the client may know of writes that this node has not applied yet. Read only once,
+            // because the watches of a busy node may never be at the newest revision.
+            requested ??= (await store.ReadAsync(call.Service, new ReadConstraints(IsStale: node.Status.IsLeaderless))).View?.Revision;
+            if (requested is not { } revision)
             {
                 continue;
             }
@@ -311,10 +329,11 @@ internal sealed class WatchSession(
             await _sendLock.WaitAsync(_end.Token);
             try
             {
-                isSent = _watches.Values.All(watch => watch.Request.StartRevision <= revision && watch.Stream.IsHandled(revision));
+                // Clients resume after the revision of a notification. A revision below a watch's start or last event would make them repeat events.
+                revision = _watches.Values.Aggregate(Math.Max(revision, _sentRevision), (highest, watch) => Math.Max(highest, watch.Request.StartRevision));
+                isSent = _watches.Values.All(watch => watch.Stream.IsHandled(revision));
                 if (isSent)
                 {
-                    _isProgressPending = false;
                     await responses.WriteAsync(new WatchResponse { Header = node.HeaderAt(revision), WatchId = NoWatch }, _end.Token);
                 }
             }
@@ -357,6 +376,7 @@ internal sealed class WatchSession(
         {
             using IDisposable? permit = await memory.HoldForWatchAsync(_memoryOwner, bytes, watch?.Ended ?? _end.Token);
             watch?.Ended.ThrowIfCancellationRequested();
+            _sentRevision = Math.Max(_sentRevision, response.Header!.Revision);
             await responses.WriteAsync(response, _end.Token);
         }
         finally
