@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Makes the kernel close a connection whose client stops reading. Kestrel's minimum data rate is not enough, because it is averaged from the start of
-/// the connection. If only the average rate were enforced, a client could read two megabytes quickly and then stall for half an hour.</summary>
+/// <summary>Makes the kernel close a connection whose client is gone or stops reading. Kestrel's minimum data rate is not enough, because it is averaged from
+/// the start of the connection. If only the average rate were enforced, a client could read two megabytes quickly and then stall for half an hour.</summary>
 internal static class ClientSocketOptions
 {
     /// <summary>How long a client may stop reading while data is pending. The server can tell that a client is reading only when the client's TCP receive
@@ -21,6 +21,12 @@ internal static class ClientSocketOptions
     /// is not mistaken for a stalled client. With a 128 KiB send buffer, a slow client appeared to be stalled for 22.8 s at a time.</summary>
     private const int MaxUnsentBytes = 32 << 10;
 
+    /// <summary>TCP keep-alive probes a silent client after this many seconds. Linux closes the connection once <see cref="StallTimeout"/> has passed without
+    /// a reply, whatever the number of probes. So the probes must start well before that, or one lost packet would close a healthy connection.</summary>
+    private const int KeepAliveIdleSeconds = 10;
+
+    private const int KeepAliveIntervalSeconds = 2;
+
     // Linux constants, from netinet/tcp.h. Accepted connections inherit these options from the listening socket.
     private const int ProtocolTcp = 6;
     private const int TcpUserTimeout = 18;
@@ -32,6 +38,9 @@ internal static class ClientSocketOptions
         Socket socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
         SetStallTimeout(socket, StallTimeout);
         Set(socket, TcpNotSentLowWater, MaxUnsentBytes);
+        socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
+        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, KeepAliveIdleSeconds);
+        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, KeepAliveIntervalSeconds);
         return socket;
     }
 
