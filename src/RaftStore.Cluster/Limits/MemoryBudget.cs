@@ -1,7 +1,7 @@
 namespace RaftStore.Cluster.Limits;
 
 /// <summary>Divides a node's memory, <c>--max-memory</c>, among everything that can grow. <c>docs/capacity.md</c> has the same table for operators.</summary>
-/// <remarks>The store always gets its full share of the memory. A small budget is overcommitted: the limits add up to more than the total, but they are rarely
+/// <remarks>The store always gets its full share of the memory. The budget is overcommitted: the limits add up to more than the total, but they are rarely
 /// all reached at once.</remarks>
 /// <param name="totalBytes">The whole budget.</param>
 internal sealed class MemoryBudget(long totalBytes)
@@ -46,6 +46,10 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>Limits the memory of changes that watches read from history. The stall timeout for watches is long, because a watch may be blocked on the
     /// <see cref="Responses"/> limiter and not on its client.</summary>
     public MemoryLimiter Watches { get; } = new(totalBytes / 16, stallTimeoutMs: 20_000);
+
+    /// <summary>Limits the memory that open watches and long-running HTTP/2 streams use even while they are idle. The owner of a permit is a client: an
+    /// account, or an address. One client may use seven eighths of what the others leave free, because it is often the only one.</summary>
+    public MemoryLimiter Streams { get; } = new(totalBytes / 4) { ThresholdFactor = 7 };
 
     /// <summary>The memory for new changes that are queued for slow watches, in bytes.</summary>
     public long WatchBacklogBytes => Math.Min(totalBytes / 16, 128 << 20);

@@ -12,8 +12,9 @@ internal sealed class ClientConnections
     /// <summary>How long a connection may be idle.</summary>
     public static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromMinutes(2);
 
-    /// <summary>The memory that an open HTTP/2 stream uses. The streams of one connection may use up to 1/64 of the node's memory.</summary>
-    private const int StreamBytes = 8 << 10;
+    /// <summary>A connection may open one HTTP/2 stream for each this many bytes of the node's memory, which takes a few percent of that memory. The streams of
+    /// all connections together are limited by <see cref="Cluster.Limits.MemoryBudget.Streams"/>.</summary>
+    private const int MemoryBytesPerStream = 512 << 10;
 
     /// <summary>The memory used by a connection with an unfinished request. All connections together may use up to 1/8 of the node's memory.</summary>
     private const int ConnectionBytes = 24 << 10;
@@ -34,7 +35,7 @@ internal sealed class ClientConnections
     {
         (_node, _clients, _settings, _log) = (node, clients, settings, loggers.CreateLogger("RaftStore.Http"));
         _slowClients = new SlowClientLimiter(SlowClientLimiter.MaxPermitsFor(settings.MaxMemoryBytes));
-        MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / 64 / StreamBytes, 512, 16 << 10);
+        MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / MemoryBytesPerStream, 512, 16 << 10);
         int wanted = (int)Math.Min(settings.MaxConnections, settings.MaxMemoryBytes / 8 / ConnectionBytes);
         int limit = OpenFileLimit.MaxConnections(wanted, OpenFileLimit.Count(), OpenFileLimit.Limits());
         (LimitedBy, string source) = limit < wanted ? ("open-files", "the limit on open files, ulimit -n")

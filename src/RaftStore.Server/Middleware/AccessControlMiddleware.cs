@@ -87,8 +87,16 @@ internal sealed class UnauthenticatedStreamLimiter(Authorizer permissions, Clien
     /// <summary>Counts an unauthenticated request. Requests are counted only while authentication is enabled.</summary>
     public void Count(HttpContext context)
     {
-        if (HttpProtocol.IsHttp2(context.Request.Protocol) && permissions.Rules is { IsEnabled: true }
-            && context.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true }
+        if (permissions.Rules is { IsEnabled: true })
+        {
+            CountRefused(context);
+        }
+    }
+
+    /// <summary>Counts any other request that is refused before its body is read. Such a stream holds as much memory as an unauthenticated one.</summary>
+    public void CountRefused(HttpContext context)
+    {
+        if (HttpProtocol.IsHttp2(context.Request.Protocol) && context.Features.Get<IHttpRequestBodyDetectionFeature>() is { CanHaveBody: true }
             && !limits.TakeUnauthenticatedStream(ClientId.OfAddress(context.Connection.RemoteIpAddress)))
         {
             context.Features.Get<IConnectionLifetimeFeature>()?.Abort();

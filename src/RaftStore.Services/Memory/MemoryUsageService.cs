@@ -26,7 +26,7 @@ internal sealed class MemoryUsageService(NodeHost host, WatchService watches)
         [
             ("state", usedBytes - historyBytes), ("history", historyBytes), ("reclaimable", reclaimableBytes), ("log", replica.Status.LogMemoryBytes),
             ("requests", budget.Requests.UsedBytes + bodyBytes), ("responses", budget.Responses.UsedBytes),
-            ("watches", budget.Watches.UsedBytes + watches.BacklogBytes),
+            ("watches", budget.Streams.UsedBytes + budget.Watches.UsedBytes + watches.BacklogBytes),
         ]);
     }
 }

@@ -10,6 +10,9 @@ namespace RaftStore.Services.Watches;
 /// <summary>Opens watches for every API. Thread-safe.</summary>
 internal sealed class WatchService(NodeHost host, KvService store, ClientLimits limits, FairQueuing fairness, ServerSettings settings)
 {
+    /// <summary>The memory of a watch without its keys: 2 KiB while it is idle, and the messages that it may read without a permit.</summary>
+    private const int WatchBytes = (2 << 10) + WatchGroup.FreeBytes;
+
     private readonly WatchHub _hub = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
 
     /// <summary>The size of the changes that are buffered for slow watches, in bytes.</summary>
@@ -44,8 +47,18 @@ internal sealed class WatchService(NodeHost host, KvService store, ClientLimits 
             });
         }
 
-        return limits.TakeWatch(ClientId.Of(call.Caller)) is { } permit
-            ? (new WatchStream(host, _hub, query, after ?? view.Revision, view, call.Caller, permit) { Fairness = fairness }, null)
-            : (null, new Problem(ProblemType.RateLimited, "This client has as many watches as --client-watch-limit allows. End one first."));
+        ClientId client = ClientId.Of(call.Caller);
+        if (limits.TakeWatch(client) is not { } permit)
+        {
+            return (null, new Problem(ProblemType.RateLimited, "This client has as many watches as --client-watch-limit allows. End one first."));
+        }
+
+        if (host.Budget.Streams.TryAcquire(client, WatchBytes + query.Keys.Start.Length + query.Keys.End.GetValueOrDefault().Length) is not { } memory)
+        {
+            permit.Dispose();
+            return (null, ClientLimits.TooManyStreams);
+        }
+
+        return (new WatchStream(host, _hub, query, after ?? view.Revision, view, call.Caller, permit) { Fairness = fairness, IdlePermit = memory }, null);
     }
 }

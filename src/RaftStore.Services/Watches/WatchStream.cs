@@ -64,6 +64,9 @@ internal sealed class WatchStream : IDisposable
     /// <summary>The fair queuing service that schedules this watch's reads from history.</summary>
     public required FairQueuing Fairness { private get; init; }
 
+    /// <summary>The permit for the memory of the watch itself. It is released with the stream.</summary>
+    public required IDisposable IdlePermit { private get; init; }
+
     /// <summary>The watch's key range and filters.</summary>
     public WatchQuery Query => _group.Query;
 
@@ -180,6 +183,7 @@ internal sealed class WatchStream : IDisposable
         ReleasePermit();
         _timer.Dispose();
         _watchPermit.Dispose();
+        IdlePermit.Dispose();
     }
 
     /// <summary>The store's revision minus its applied log index. An ordinary log entry adds at most one revision, so only a revision bump can make the

@@ -1,3 +1,4 @@
+using System.Net;
 using Grpc.Core;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
@@ -5,6 +6,8 @@ using RaftStore.Kv;
 using RaftStore.Node.Watches;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Limits;
 using RaftStore.Services.Status;
 using RaftStore.Services.Watches;
 using static RaftStore.TestKit.EtcdCaller;
@@ -92,6 +95,32 @@ public sealed class WatchMemoryTests : IAsyncLifetime
 
         Assert.InRange(Watches.BacklogBytes, 2 * LongValue.Length, 3 * LongValue.Length);
         Assert.Same((await ReadAsync(watches[0]))[0].Changes[0], (await ReadAsync(watches[^1]))[0].Changes[0]);
+    }
+
+    [Fact]
+    public async Task Streams_ClientHasUsedItsShare_AreRefusedOnBothApisAndTheRestGoesOn()
+    {
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> open = _etcd.Open(EtcdMethods.Watch);
+        Assert.False((await CreateAsync(open, "k")).Canceled);
+        Assert.InRange(Budget.Streams.UsedBytes, 14 << 10, 24 << 10);
+        List<MemoryLimiter.Permit> share = [];
+        while (Budget.Streams.TryAcquire(ClientId.OfAddress(IPAddress.Loopback), 4 << 10) is { } permit)
+        {
+            share.Add(permit);
+        }
+
+        Assert.Contains("--max-memory", (await CreateAsync(open, "more")).CancelReason, StringComparison.Ordinal);
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> more = Own(new EtcdCaller(_server.BaseAddress)).Open(EtcdMethods.Watch);
+        Assert.Equal(StatusCode.ResourceExhausted, (await Assert.ThrowsAsync<RpcException>(() => NextAsync(more))).StatusCode);
+        await ProblemAssert.IsAsync(ProblemType.Overloaded, await _server.Client.GetAsync("/v1/watch?key=k", HttpCompletionOption.ResponseHeadersRead));
+        (await Watches.WatchAsync(new ServiceCallContext(default, RequiredPermission.Keys), Only("of another client"), after: null)).Stream!.Dispose();
+        await _etcd.PutAsync("k", "v");
+        Assert.Single((await NextAsync(open)).Events!);
+
+        share.ForEach(permit => permit.Dispose());
+        Assert.False((await CreateAsync(open, "more")).Canceled);
+        open.Dispose();
+        await TestServer.UntilAsync(() => Task.FromResult(Budget.Streams.UsedBytes == 0), "the permits are released");
     }
 
     private static WatchQuery Only(string key) => new(KeyRange.Only(Bytes(key)));

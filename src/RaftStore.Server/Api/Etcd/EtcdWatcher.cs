@@ -34,7 +34,9 @@ internal sealed class EtcdWatcher : IDisposable
     {
         _startRevision = startRevision;
         Id = id;
-        Request = request;
+
+        // The filters are in the query by now, and a client can make their list long.
+        Request = request with { Filters = null };
         Stream = stream;
         _end = CancellationTokenSource.CreateLinkedTokenSource(sessionEnd);
         Ended = _end.Token;

@@ -132,6 +132,7 @@ internal sealed class WatchSession(
         {
             (stream, problem) = refusal is null ? await OpenAsync(query!, request.StartRevision) : default;
             refusal ??= problem?.Type == ProblemType.Unauthenticated ? ReasonOf(EtcdErrors.Of(problem)) : null;
+            refusal ??= problem?.Type == ProblemType.Overloaded ? $"{ReasonOf(EtcdErrors.Of(problem))}: {problem.Detail}" : null;
         }
         catch (AccessDeniedException denied)
         {
