@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
 using System.Text;
 using RaftStore.Cluster.Settings;
@@ -25,6 +26,11 @@ internal static partial class Program
     /// <returns>An exit code; <c>raftstore --help</c> lists them.</returns>
     private static async Task<int> Main(string[] args)
     {
+        // The runtime's own report of an unhandled exception needs memory, and a process that had none left has hung in it. The first handler is called
+        // without any allocation, but not for every thread.
+        ExceptionHandling.SetUnhandledExceptionHandler(ExitUnhandled);
+        AppDomain.CurrentDomain.UnhandledException += (_, unhandled) => ExitUnhandled((Exception)unhandled.ExceptionObject);
+
         // A SIGHUP (reload) during startup must not end the process.
         using var ignoreHangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
 
@@ -53,7 +59,7 @@ internal static partial class Program
             NodeFailure failure = NodeFailure.From(exception);
             if (failure.ExitCode == NodeFailure.Invariant)
             {
-                await Console.Error.WriteLineAsync(_logsJson ? ConsoleLog.FatalAsJson(exception.ToString()) : exception.ToString());
+                PrintStackTrace(exception);
             }
 
             PrintLastLine(failure.Line);
@@ -76,7 +82,7 @@ internal static partial class Program
             for (bool starts = true; starts && !stop.IsCancellationRequested;)
             {
                 RaftStoreServer server = await RaftStoreServer.StartAsync(
-                    settings, loggers, FileSystems.Default, tuning, exception => ExitNow(NodeFailure.From(exception)), stop.Token);
+                    settings, loggers, FileSystems.Default, tuning, exception => ExitNow(exception), stop.Token);
                 using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, _ =>
                 {
                     ConsoleLog.Reloading(log);
@@ -98,7 +104,7 @@ internal static partial class Program
             context.Cancel = true;
             if (Interlocked.Increment(ref signals) > 1)
             {
-                ExitNow(new NodeFailure(SecondSignalExitCode, "A second signal ended the node at once. No acknowledged write is lost."));
+                ExitNow(exception: null);
             }
 
             ConsoleLog.Signalled(log, context.Signal);
@@ -137,20 +143,53 @@ internal static partial class Program
         }
     }
 
-    /// <summary>Ends the process without any cleanup: a node in an unknown state must not do anything more.</summary>
-    private static void ExitNow(NodeFailure failure)
+    private static bool ExitUnhandled(Exception exception)
     {
-        // Printing blocks forever if nobody reads the output.
-        Thread printer = new(() => PrintLastLine(failure.Line)) { IsBackground = true };
-        printer.Start();
-        printer.Join(LastLineMs);
-        if (OperatingSystem.IsWindows())
+        ExitNow(exception, isUnhandled: true);
+        return false;
+    }
+
+    /// <summary>Ends the process without any cleanup: a node in an unknown state must not do anything more. The process ends even if there is no memory left to
+    /// say why.</summary>
+    /// <param name="exception">The fatal error; null for a second signal.</param>
+    /// <param name="isUnhandled">True if nothing has logged the error's stack trace.</param>
+    private static void ExitNow(Exception? exception, bool isUnhandled = false)
+    {
+        int exitCode = NodeFailure.Invariant;
+        try
         {
-            Environment.Exit(failure.ExitCode);
+            NodeFailure failure = exception is null
+                ? new NodeFailure(SecondSignalExitCode, "A second signal ended the node at once. No acknowledged write is lost.") : NodeFailure.From(exception);
+            exitCode = isUnhandled ? exitCode : failure.ExitCode;
+
+            // Printing blocks forever if nobody reads the output.
+            Thread printer = new(() => Print(failure.Line)) { IsBackground = true };
+            printer.Start();
+            printer.Join(LastLineMs);
+        }
+        finally
+        {
+            if (OperatingSystem.IsWindows())
+            {
+                Environment.Exit(exitCode);
+            }
+
+            Exit(exitCode);
         }
 
-        Exit(failure.ExitCode);
+        void Print(string line)
+        {
+            if (isUnhandled && exception is not (null or OutOfMemoryException))
+            {
+                PrintStackTrace(exception);
+            }
+
+            PrintLastLine(line);
+        }
     }
+
+    private static void PrintStackTrace(Exception exception) =>
+        Console.Error.WriteLine(_logsJson ? ConsoleLog.FatalAsJson(exception.ToString()) : exception.ToString());
 
     private static void PrintLastLine(string line) =>
         Console.Error.WriteLine(_logsJson ? ConsoleLog.FatalAsJson(line) : "raftstore: " + line.ReplaceLineEndings(" "));
