@@ -49,6 +49,9 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     /// <summary>True if no key can be in the range.</summary>
     public bool IsEmpty => End is { } end && end.Span.SequenceCompareTo(Start.Span) <= 0;
 
+    /// <summary>True if only one key can be in the range; see <see cref="Only"/>.</summary>
+    internal bool IsOneKey => End is { Span: [.. var head, 0] } && head.SequenceEqual(Start.Span);
+
     /// <summary>True if the key is in the range.</summary>
     public bool Contains(ReadOnlySpan<byte> key) => key.SequenceCompareTo(Start.Span) >= 0 && (End is not { } end || key.SequenceCompareTo(end.Span) < 0);
 

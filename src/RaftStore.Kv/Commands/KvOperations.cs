@@ -44,8 +44,7 @@ public sealed class KvOperations
     {
         if (query.Range.Start.Length <= HardLimits.MaxKeyBytes && (query.Range.End?.Length ?? 0) <= HardLimits.MaxKeyBytes + 1)
         {
-            bool isOneKey = query.Range.End is { Span: [.. var head, 0] } && head.SequenceEqual(query.Range.Start.Span);
-            (Parts, Ranges) = (Parts + 1, Ranges + (isOneKey ? 0 : 1));
+            (Parts, Ranges) = (Parts + 1, Ranges + (query.Range.IsOneKey ? 0 : 1));
             AddEncoded(RangeQueryCodec.Encode(query));
         }
         else

@@ -137,17 +137,16 @@ internal sealed class VersionStore : IDisposable
 
     /// <summary>Counts the keys in a range at the given point in history. This method takes the read lock itself.</summary>
     /// <remarks>The index gives the range's current key count, which is then corrected for the keys created and deleted since <paramref name="asOf"/>. If there
-    /// are more events since <paramref name="asOf"/> than versions in the range, the range is scanned instead.</remarks>
+    /// are more events since <paramref name="asOf"/> than versions in the range, the range is scanned instead. So is a single key.</remarks>
     internal long Count(in KeyRange range, ChangeId asOf)
     {
         long count, first, position;
         using (EnterRead(asOf))
         {
-            (long Versions, long LiveKeys) start = Index.Seek(range.Start.Span).Rank();
-            (long Versions, long LiveKeys) end = range.IsEmpty ? start : (range.End is { } last ? Index.Seek(last.Span) : Index.End).Rank();
-            (count, position) = (end.LiveKeys - start.LiveKeys, Events.End);
+            (long versions, long liveKeys) = SizeOf(range);
+            (count, position) = (liveKeys, Events.End);
             first = position > Events.Start && EventAt(position - 1).Stamp.Id.IsAfter(asOf) ? FindEventAfter(asOf) : position;
-            if (position - first > end.Versions - start.Versions)
+            if (position - first > (range.IsOneKey ? 0 : versions))
             {
                 position = -1;
             }
@@ -160,6 +159,14 @@ internal sealed class VersionStore : IDisposable
         }
 
         return position < 0 ? new RangeScan(this, range, asOf).CountRest() : count;
+    }
+
+    /// <summary>The versions and the live keys that a range has now, in O(log n). The caller must hold the lock.</summary>
+    internal (long Versions, long LiveKeys) SizeOf(in KeyRange range)
+    {
+        (long Versions, long LiveKeys) start = Index.Seek(range.Start.Span).Rank();
+        (long Versions, long LiveKeys) end = range.IsEmpty ? start : (range.End is { } last ? Index.Seek(last.Span) : Index.End).Rank();
+        return (end.Versions - start.Versions, end.LiveKeys - start.LiveKeys);
     }
 
     /// <summary>Counts the live keys and bytes of a non-empty range, in small batches. Unlike a scan, this method compares no keys and reads no history. Call

@@ -31,6 +31,13 @@ internal static class OutcomeMapper
     public static Problem Loading()
         => new(ProblemType.NotCaughtUp, "This node is loading a snapshot and has no data to serve yet. Ask another node; /v1/status shows the progress.");
 
+    /// <summary>The error for a request whose ranges hold too many keys.</summary>
+    public static Problem TooCostly(long cost, int limit) => new(ProblemType.RangeTooLarge,
+        $"This request would visit about {cost} keys, but --request-cost-limit allows {limit}. Use fewer or smaller ranges, in several requests.")
+    {
+        IsOfThisNode = true,
+    };
+
     /// <summary>The error of a read replica that has joined, but has not caught up yet.</summary>
     public static Problem NewReadReplica() => new(ProblemType.NotCaughtUp, "This read replica is still copying the store. Ask another node, or try again.");
 

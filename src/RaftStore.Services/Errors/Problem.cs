@@ -21,7 +21,7 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// <summary>True if an earlier attempt of the same write may have been applied.</summary>
     public bool IsOutcomeUnknown { get; init; }
 
-    /// <summary>In a 507 response, true if this node rejected the write before proposing it, and false if the state machine rejected it.</summary>
+    /// <summary>In a 413 or 507 response, true if this node rejected the write before proposing it, and false if the state machine rejected it.</summary>
     public bool IsOfThisNode { get; init; }
 
     /// <summary>How long the client should wait before a retry. This delay is sent with status 429 or 503, and when a write exceeds a prefix quota.</summary>

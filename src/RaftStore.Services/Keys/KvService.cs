@@ -107,7 +107,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         }
 
         ReadOnlyMemory<byte> encoded = command.Encode();
-        return ProposeAsync(call, encoded, RequestCost.Estimate<TCommand>(encoded.Length), command.ValueBytes > 0, resumeOn);
+        int ranges = typeof(TCommand) == typeof(DeleteRangeCommand) ? 1 : 0;
+        return ProposeAsync(call, encoded, RequestCost.Estimate<TCommand>(encoded.Length), ranges, command.ValueBytes > 0, resumeOn);
     }
 
     /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
@@ -131,13 +132,20 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         {
             using KvReader? before = Replica.OpenReader();
             long cost = RequestCost.Estimate(transaction, command.Length);
-            return Noted(WithReader(await ProposeAsync(call, command, cost, transaction.ValueBytes > 0, ContinuationThread.ThreadPool), before));
+            ChangeOutcome written = await ProposeAsync(call, command, cost, transaction.Ranges, transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
+            return Noted(WithReader(written, before));
         }
 
         using ReadOutcome read = await ScanAsync(call, new ReadConstraints(IsStale: isStale));
         if (read.Problem is not null)
         {
             return new ChangeOutcome(default, read.Problem);
+        }
+
+        if (transaction.Ranges > 0 && CheckCost(read.Reader, command) is { } tooCostly)
+        {
+            // A caller without permission must not learn how many keys the ranges have.
+            return new ChangeOutcome(default, MayPropose(call.Caller, command) ? tooCostly : Authorizer.Refuse(isAuthenticated: true));
         }
 
         KvResult result = read.Reader!.Read(transaction);
@@ -237,12 +245,43 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
     }
 
+    /// <summary>Checks the cost of a write before it is proposed. Once it is in the log, every node must apply it, and all later writes wait.</summary>
+    /// <returns>Null if the write is within the limit.</returns>
+    private async ValueTask<Problem?> CheckCostAsync(ServiceCallContext call, ReadOnlyMemory<byte> command, int ranges)
+    {
+        // This node may be behind. Catch up before refusing a write, and before admitting one whose ranges multiply the keys that this node lacks.
+        return ranges == 1 && CheckLatest() is null ? null : OutcomeMapper.BeforeWrite(await Replica.ConfirmReadAsync(
+            DeadlineOf(call), ContinuationThread.ThreadPool, call.WaitsForLeader)) ?? CheckLatest();
+
+        Problem? CheckLatest()
+        {
+            using KvReader? reader = Replica.OpenReader();
+            return CheckCost(reader, command);
+        }
+    }
+
+    /// <param name="reader">The state to estimate the cost in; null while this node loads a snapshot.</param>
+    /// <param name="command">A transaction or a range delete.</param>
+    private Problem? CheckCost(KvReader? reader, ReadOnlyMemory<byte> command)
+    {
+        try
+        {
+            return reader?.EstimateCost(command) is not { } cost ? OutcomeMapper.Loading()
+                : cost <= settings.MaxRequestCost ? null : OutcomeMapper.TooCostly(cost, settings.MaxRequestCost);
+        }
+        catch (RevisionCompactedException)
+        {
+            // A snapshot has just replaced the reader's state.
+            return OutcomeMapper.Loading();
+        }
+    }
+
     /// <summary>Checks a command, proposes it, and waits for its outcome. A usual write is suspended only once, at the end.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ChangeOutcome> ProposeAsync(
-        ServiceCallContext call, ReadOnlyMemory<byte> command, long cost, bool hasValues, ContinuationThread resumeOn)
+        ServiceCallContext call, ReadOnlyMemory<byte> unguarded, long seats, int ranges, bool hasValues, ContinuationThread resumeOn)
     {
-        AdmissionTicket admission = fairness.Admit(call, cost, command.Length);
+        AdmissionTicket admission = fairness.Admit(call, seats, unguarded.Length);
         if (admission.Queued is not null)
         {
             // The wait in the queue counts towards the request's timeout.
@@ -256,12 +295,12 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         (bool isApplied, long extraCost) = (false, 0);
         try
         {
-            if (hasValues && quota.IsExceeded(command.Length) && MayPropose(call.Caller, command) && await quota.EnforceAsync(command.Length))
+            if (hasValues && quota.IsExceeded(unguarded.Length) && MayPropose(call.Caller, unguarded) && await quota.EnforceAsync(unguarded.Length))
             {
                 return RefuseWrite(RefusalReason.NodeQuota);
             }
 
-            command = GuardAndRecord(call, command);
+            ReadOnlyMemory<byte> command = GuardAndRecord(call, unguarded);
             if (call.Caller.IsAuthenticated && !MayPropose(call.Caller, command))
             {
                 // Catch up before refusing, because this node may not know a newly granted permission yet.
@@ -274,6 +313,15 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
                 {
                     KvResult forbidden = new(KvStatus.Forbidden, View?.Revision ?? 0, 0, 0, null);
                     return OutcomeOf(call, new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, forbidden));
+                }
+            }
+
+            if (ranges > 0)
+            {
+                call = call with { DeadlineMs = DeadlineOf(call) };
+                if (await CheckCostAsync(call, unguarded, ranges) is { } tooCostly)
+                {
+                    return new ChangeOutcome(default, tooCostly);
                 }
             }
 

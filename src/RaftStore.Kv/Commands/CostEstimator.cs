@@ -1,0 +1,72 @@
+using RaftStore.Kv.Mvcc;
+
+namespace RaftStore.Kv.Commands;
+
+/// <summary>Estimates how many keys a command visits in its ranges, without scanning any of them. Each range takes O(log n).</summary>
+/// <remarks>The estimate depends on this node's history, so the state machine must never use it. Operations on single keys cost nothing here: the size of the
+/// command limits them.</remarks>
+/// <param name="store">The keys.</param>
+/// <param name="asOf">A point in history that an open reader pins.</param>
+internal sealed class CostEstimator(VersionStore store, ChangeId asOf)
+{
+    /// <summary>Comparing a value counts as one more key for this many bytes of the operand. As many bytes of each stored value may be decompressed.</summary>
+    private const int OperandBytesPerKey = 1 << 10;
+
+    /// <summary>The cost of a valid command that is not wrapped in another.</summary>
+    internal long Estimate(ReadOnlyMemory<byte> command)
+    {
+        if (command.Span[0] != KvTransaction.Kind)
+        {
+            return DeletedBy(command);
+        }
+
+        KvInvariant.Check(TransactionPlan.Read(command, out TransactionPlan plan) is null, "the cost of an invalid transaction was estimated");
+        long puts = Sum(plan, _ => 0, operation => PutCommand.KeyOf(operation).IsEmpty ? 0 : 1);
+        long changes = puts + Sum(plan, _ => 0, DeletedBy);
+        return Sum(plan, ComparedBy,
+            operation => CommandLayout.TryRead(operation.Span, out ReadRangeCommand read) ? ReadBy(read.Query, puts, changes) : DeletedBy(operation));
+    }
+
+    /// <summary>Adds up all comparisons and the more expensive branch, because the branch that will run is not known yet.</summary>
+    private static long Sum(TransactionPlan plan, Func<KvCompare, long> ofCompare, Func<ReadOnlyMemory<byte>, long> ofOperation)
+    {
+        return plan.Compares.Sum(ofCompare) + Math.Max(plan.Success.Sum(CostOf), plan.Failure.Sum(CostOf));
+
+        long CostOf(PlannedOperation operation) => operation.Nested is { } nested ? Sum(nested, ofCompare, ofOperation) : ofOperation(operation.Command);
+    }
+
+    /// <summary>The cost of scanning current keys. A scan also passes the deleted keys between them, each of which has at least two old versions. But it skips
+    /// the leaves of the index that have no live key.</summary>
+    private static long ScanOf(long keys, long oldVersions) => keys + (Math.Min(oldVersions, keys * IndexNode.Capacity) / 2);
+
+    private long DeletedBy(ReadOnlyMemory<byte> command) => CommandLayout.TryRead(command.Span, out DeleteRangeCommand delete) ? SizeOf(delete.Range).Keys : 0;
+
+    private long ComparedBy(KvCompare compare)
+    {
+        (long keys, long oldVersions) = compare.Range is { } range ? SizeOf(range) : default;
+        return ScanOf(keys, oldVersions) + (keys * (compare.Value.Length / OperandBytesPerKey));
+    }
+
+    /// <param name="query">The read.</param>
+    /// <param name="puts">The transaction's puts, which may all lie in the range.</param>
+    /// <param name="changes">The keys that the transaction puts or deletes. Counting the range afterwards has to discount each of them.</param>
+    private long ReadBy(RangeQuery query, long puts, long changes)
+    {
+        if (query.Range.IsOneKey)
+        {
+            return 0;
+        }
+
+        (long keys, long oldVersions) = SizeOf(query.Range);
+        long whole = puts + (query.Revision == 0 ? ScanOf(keys, oldVersions) : keys + (oldVersions / 2));
+        bool stopsEarly = (query with { IsDescending = false }).IsSimple && (query.CountOnly || query.Limit > 0);
+        return stopsEarly ? Math.Min(whole, changes + ScanOf(query.CountOnly ? 0 : query.Limit, oldVersions)) : whole;
+    }
+
+    private (long Keys, long OldVersions) SizeOf(KeyRange range)
+    {
+        using StoreLock.LockScope scope = store.EnterRead(asOf);
+        (long versions, long keys) = store.SizeOf(range);
+        return (keys, versions - keys);
+    }
+}

@@ -1,0 +1,77 @@
+using System.Text;
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Errors;
+using static RaftStore.TestKit.EtcdCaller;
+
+namespace RaftStore.Server.Tests.Limits;
+
+/// <summary>The node lets a request visit 25 keys. It has ten keys under each of <c>t/a</c>, <c>t/b</c> and <c>t/c</c>.</summary>
+public sealed class RequestCostTests : IAsyncLifetime
+{
+    private const string Limit = "--request-cost-limit";
+
+    private TestServer _server = null!;
+    private EtcdCaller _etcd = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        _server = await TestServer.StartReadyAsync(("request-cost-limit", "25"));
+        _etcd = new EtcdCaller(_server.BaseAddress);
+        RequestOp[] puts = [.. Enumerable.Range(0, 30).Select(i => new RequestOp { RequestPut = new() { Key = Bytes($"t/{"abc"[i / 10]}{i}") } })];
+        await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] });
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _etcd.Dispose();
+        await _server.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task EtcdRequests_AboveTheLimit_AreRefusedAndChangeNothing()
+    {
+        Compare compare = new() { Key = Bytes("t/a"), RangeEnd = Bytes("t/b"), Result = CompareResult.Greater };
+        RequestOp read = new() { RequestRange = new() { Key = compare.Key, RangeEnd = compare.RangeEnd } };
+        RequestOp delete = new() { RequestDeleteRange = new() { Key = compare.Key, RangeEnd = compare.RangeEnd } };
+        TxnRequest[] costly =
+        [
+            new() { Compare = [compare, compare], Success = [delete] },
+            new() { Failure = [delete, new() { RequestTxn = new() { Compare = [compare], Success = [delete] } }] },
+            new() { Success = [read, read, read] },
+        ];
+
+        foreach (TxnRequest request in costly)
+        {
+            (StatusCode code, string message) = await _etcd.RefusalAsync(EtcdMethods.Txn, request);
+            Assert.Equal((StatusCode.InvalidArgument, true), (code, message.Contains(Limit, StringComparison.Ordinal)));
+        }
+
+        DeleteRangeRequest all = new() { Key = Bytes("t/"), RangeEnd = Bytes("t0") };
+        Assert.Contains(Limit, (await _etcd.RefusalAsync(EtcdMethods.DeleteRange, all)).Message, StringComparison.Ordinal);
+        Assert.Equal(30, (await _etcd.ListAsync("t/")).Count);
+        Assert.True((await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Compare = [compare], Success = [delete] })).Succeeded);
+        Assert.Equal(20, (await _etcd.CallAsync(EtcdMethods.DeleteRange, all)).Deleted);
+    }
+
+    [Theory]
+    [InlineData("get")]
+    [InlineData("delete")]
+    public async Task HttpTransaction_AboveTheLimit_IsRefusedWithoutTellingStrangersTheCount(string operation)
+    {
+        string body = $$$"""{"encoding":"utf8","success":[{"{{{operation}}}":{"prefix":"t/"}}]}""";
+        using HttpResponseMessage refused = await _server.Client.PostAsync("/v1/txn", Json(body));
+        Assert.Contains(Limit, await ProblemAssert.IsAsync(ProblemType.RangeTooLarge, refused), StringComparison.Ordinal);
+
+        (await _server.Client.PutAsync("/v1/auth/users/root", Json("""{"password":"his","roles":["root"]}"""))).EnsureSuccessStatusCode();
+        (await _server.Client.PutAsync("/v1/auth/users/ada", Json("""{"password":"hers","roles":[]}"""))).EnsureSuccessStatusCode();
+        (await _server.Client.PostAsync("/v1/auth/enable", null)).EnsureSuccessStatusCode();
+        _server.Client.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("ada:hers"u8));
+
+        using HttpResponseMessage forbidden = await _server.Client.PostAsync("/v1/txn", Json(body));
+        await ProblemAssert.IsAsync(ProblemType.Forbidden, forbidden);
+    }
+
+    private static StringContent Json(string body) => new(body, Encoding.UTF8, "application/json");
+}
