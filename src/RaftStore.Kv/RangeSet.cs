@@ -55,7 +55,7 @@ internal sealed class RangeSet
     }
 
     /// <summary>The last range that starts at or before the key.</summary>
-    private KeyRange? Find(ReadOnlySpan<byte> key) => CountUpTo(key) is > 0 and int count ? _parts[count - 1] : null;
+    internal KeyRange? Find(ReadOnlySpan<byte> key) => CountUpTo(key) is > 0 and int count ? _parts[count - 1] : null;
 
     /// <summary>The number of ranges that start at or before the key.</summary>
     private int CountUpTo(ReadOnlySpan<byte> key)

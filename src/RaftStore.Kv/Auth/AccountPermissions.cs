@@ -7,17 +7,16 @@ public sealed class AccountPermissions
     public static readonly AccountPermissions None = new([], AdminPermissions.None, isAuthenticated: false, isRoot: false);
 
     /// <summary>All permissions. Granted to the role <see cref="AuthRole.Root"/>, and to every caller while authentication is off.</summary>
-    public static readonly AccountPermissions All = new([], AdminPermissions.All, isAuthenticated: true, isRoot: true);
+    public static readonly AccountPermissions All =
+        new([new KeyPermission(KeyRange.From(default), KeyAccess.Read | KeyAccess.Write)], AdminPermissions.All, isAuthenticated: true, isRoot: true);
 
-    private readonly RangeSet _readable;
-    private readonly RangeSet _writable;
     private readonly bool _isRoot;
     private Action<KeyRange, KeyAccess>? _observer;
 
     private AccountPermissions(IReadOnlyList<KeyPermission> permissions, AdminPermissions admin, bool isAuthenticated, bool isRoot)
     {
-        _readable = new RangeSet(permissions.Where(permission => permission.Access.HasFlag(KeyAccess.Read)).Select(permission => permission.Keys));
-        _writable = new RangeSet(permissions.Where(permission => permission.Access.HasFlag(KeyAccess.Write)).Select(permission => permission.Keys));
+        Readable = new RangeSet(permissions.Where(permission => permission.Access.HasFlag(KeyAccess.Read)).Select(permission => permission.Keys));
+        Writable = new RangeSet(permissions.Where(permission => permission.Access.HasFlag(KeyAccess.Write)).Select(permission => permission.Keys));
         Admin = admin;
         IsAuthenticated = isAuthenticated;
         _isRoot = isRoot;
@@ -31,6 +30,12 @@ public sealed class AccountPermissions
 
     /// <summary>The permissions to administer the cluster.</summary>
     public AdminPermissions Admin { get; }
+
+    /// <summary>The keys that the caller may read. The observer does not see checks that use this set directly.</summary>
+    internal RangeSet Readable { get; }
+
+    /// <summary>The keys that the caller may write. The observer does not see checks that use this set directly.</summary>
+    internal RangeSet Writable { get; }
 
     /// <summary>The union of the permissions of these roles.</summary>
     public static AccountPermissions Of(IReadOnlyCollection<AuthRole> roles) => roles.Any(role => role.Name == AuthRole.Root)
@@ -47,26 +52,26 @@ public sealed class AccountPermissions
     }
 
     /// <summary>True if the caller may read the key.</summary>
-    public bool MayRead(ReadOnlySpan<byte> key) => May(key, _readable);
+    public bool MayRead(ReadOnlySpan<byte> key) => May(key, Readable);
 
     /// <summary>True if the caller may read every key of the range.</summary>
-    public bool MayRead(KeyRange range) => May(range, _readable);
+    public bool MayRead(KeyRange range) => May(range, Readable);
 
     /// <summary>True if the caller may write the key.</summary>
-    public bool MayWrite(ReadOnlySpan<byte> key) => May(key, _writable);
+    public bool MayWrite(ReadOnlySpan<byte> key) => May(key, Writable);
 
     /// <summary>True if the caller may write every key of the range.</summary>
-    public bool MayWrite(KeyRange range) => May(range, _writable);
+    public bool MayWrite(KeyRange range) => May(range, Writable);
 
     private bool May(ReadOnlySpan<byte> key, RangeSet allowed)
     {
-        _observer?.Invoke(KeyRange.Only(key.ToArray()), allowed == _writable ? KeyAccess.Write : KeyAccess.Read);
+        _observer?.Invoke(KeyRange.Only(key.ToArray()), allowed == Writable ? KeyAccess.Write : KeyAccess.Read);
         return _isRoot || allowed.Contains(key);
     }
 
     private bool May(KeyRange range, RangeSet allowed)
     {
-        _observer?.Invoke(range, allowed == _writable ? KeyAccess.Write : KeyAccess.Read);
+        _observer?.Invoke(range, allowed == Writable ? KeyAccess.Write : KeyAccess.Read);
         return _isRoot || allowed.Contains(range);
     }
 }

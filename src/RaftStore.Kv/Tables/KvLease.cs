@@ -52,9 +52,11 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
             return false;
         }
 
-        // Usually one permission covers all keys, so the keys need not be checked one by one.
-        return KeySet.Count == 0 || permissions.IsUnrestricted || permissions.MayWrite(KeySet.Bounds) || KeySet.All(key => permissions.MayWrite(key));
+        return permissions.IsUnrestricted || KeySet.IsWithin(permissions.Writable);
     }
+
+    /// <summary>Whether a caller may read all keys of the lease.</summary>
+    public bool MayBeReadBy(AccountPermissions permissions) => KeySet.IsWithin(permissions.Readable);
 
     private bool IsOwnedBy(long account) => Owner != 0 && Owner == account;
 }

@@ -16,6 +16,9 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
 
     private readonly ImmutableList<byte[]> _pages;
 
+    /// <summary>The last ranges that were found to contain all keys, or null. Only a cache, so any thread may replace it.</summary>
+    private RangeSet? _within;
+
     private PackedKeySet(ImmutableList<byte[]> pages, int count, long bytes) => (_pages, Count, Bytes) = (pages, count, bytes);
 
     /// <inheritdoc/>
@@ -24,8 +27,27 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
     /// <summary>Bytes of all pages.</summary>
     internal long Bytes { get; }
 
-    /// <summary>The smallest range that contains all keys. The set must not be empty.</summary>
-    internal KeyRange Bounds => KeyRange.Between(KeyAt(_pages[0], 0).ToArray(), KeyRange.Only(KeysOf(_pages[^1]).Last()).End!.Value);
+    /// <summary>True if the ranges contain every key. Takes one search for each range that has keys, however many keys that range has.</summary>
+    internal bool IsWithin(RangeSet ranges)
+    {
+        if (Count == 0 || _within == ranges)
+        {
+            return true;
+        }
+
+        for (ReadOnlySpan<byte> key = KeyAt(_pages[0], 0); !key.IsEmpty;)
+        {
+            if (ranges.Find(key) is not { } range || !range.Contains(key))
+            {
+                return false;
+            }
+
+            key = range.End is { } end ? FirstFrom(end) : default;
+        }
+
+        _within = ranges;
+        return true;
+    }
 
     /// <summary>Returns a copy with the key added. The key must not be in the set yet.</summary>
     internal PackedKeySet Add(ReadOnlySpan<byte> key)
@@ -46,7 +68,7 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
 
         ImmutableList<byte[]> pages = page.Length <= PageBytes
             ? _pages.SetItem(number, page) : _pages.SetItem(number, page[..half]).Insert(number + 1, page[half..]);
-        return new PackedKeySet(pages, Count + 1, Bytes + added.Length);
+        return new PackedKeySet(pages, Count + 1, Bytes + added.Length) { _within = _within is { } ranges && ranges.Contains(key) ? ranges : null };
     }
 
     /// <summary>Returns a copy with the key removed. The key must be in the set.</summary>
@@ -59,7 +81,7 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
             : number > 0 && _pages[number - 1].Length + rest.Length <= PageBytes / 2
                 ? _pages.SetItem(number - 1, [.. _pages[number - 1], .. rest]).RemoveAt(number)
                 : _pages.SetItem(number, rest);
-        return new PackedKeySet(pages, Count - 1, Bytes - sizeof(int) - key.Length);
+        return new PackedKeySet(pages, Count - 1, Bytes - sizeof(int) - key.Length) { _within = _within };
     }
 
     /// <summary>Enumerates copies of the keys.</summary>
@@ -84,6 +106,13 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
         {
             yield return KeyAt(page, offset).ToArray();
         }
+    }
+
+    /// <summary>The first key at or after <paramref name="start"/>; empty if there is none.</summary>
+    private ReadOnlySpan<byte> FirstFrom(ReadOnlyMemory<byte> start)
+    {
+        (int number, byte[] page, int offset) = Find(Pack(start.Span));
+        return offset < page.Length ? KeyAt(page, offset) : number + 1 < _pages.Count ? KeyAt(_pages[number + 1], 0) : default;
     }
 
     /// <summary>The position of a packed key, or the position at which to insert it.</summary>

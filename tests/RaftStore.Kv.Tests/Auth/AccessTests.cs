@@ -201,6 +201,31 @@ public sealed class AccessTests
         Assert.False(loaded.Current.Table<AuthView>().PermissionsOf(Both).MayWrite("b/1"u8));
     }
 
+    // Defect: if no single permission covered the lease, each put copied and checked all its keys.
+    [Fact]
+    public void Put_OnALargeLeaseUnderTwoPermissions_DoesNotCopyItsKeys()
+    {
+        const int Keys = 5000;
+        Change(isEnabled: true, Role("writes-c", "c/", KeyAccess.Write), User("writer", Writer, "writes-a") with { Roles = ["writes-a", "writes-c"] });
+        LeaseBinding lease = LeaseBinding.Of(As(Writer, new GrantLeaseCommand(0, 60_000).Encode()).Lease!.Value.Id);
+        for (int i = 0; i < Keys; i++)
+        {
+            As(Root, PutCommand.Encode(Bytes.Numbered(i == 0 ? "c/" : "a/", i), [], lease: lease));
+        }
+
+        // The least of several puts, because the store itself grows now and then.
+        long leastBytes = Enumerable.Range(Keys, 5).Min(i =>
+        {
+            long before = GC.GetAllocatedBytesForCurrentThread();
+            Assert.Equal(KvStatus.Done, As(Writer, PutCommand.Encode(Bytes.Numbered("a/", i), [], lease: lease)).Status);
+            return GC.GetAllocatedBytesForCurrentThread() - before;
+        });
+
+        Assert.InRange(leastBytes, 0, Keys * 8);
+        As(Root, PutCommand.Encode("b/1"u8, [], lease: lease));
+        Assert.Equal(KvStatus.Forbidden, As(Writer, PutCommand.Encode("a/1"u8, [], lease: lease)).Status);
+    }
+
     private static KvOperations Reading(string key)
     {
         KvOperations operations = new();

@@ -13,6 +13,7 @@ public sealed class PackedKeySetTests
             number => (byte[])[.. Bytes.Random(random, 0, number % 50 == 0 ? 3000 : 20), .. Bytes.Numbered("", number)])];
         SortedSet<byte[]> model = new(Bytes.Order);
         PackedKeySet set = PackedKeySet.Empty;
+        RangeSet ranges = new([]);
         for (int step = 0; step < 3000; step++)
         {
             (PackedKeySet before, int countBefore) = (set, model.Count);
@@ -21,7 +22,25 @@ public sealed class PackedKeySetTests
 
             Assert.True(model.SequenceEqual(set, EqualityComparer<byte[]>.Create((left, right) => left!.SequenceEqual(right!))));
             Assert.Equal((model.Count, model.Sum(each => each.Length + 4L), countBefore), (set.Count, set.Bytes, before.ToList().Count));
-            Assert.True(model.Count == 0 || (set.Bounds.Contains(model.Min!) && set.Bounds.Contains(model.Max!)));
+
+            // The same ranges are used for a while, so that sets inherit what is known about them.
+            ranges = step % 10 == 0 ? AllBut(keys[random.Next(keys.Length)], keys[random.Next(keys.Length)]) : ranges;
+            Assert.Equal(model.All(each => ranges.Contains(each)), set.IsWithin(ranges));
         }
+    }
+
+    [Fact]
+    public void IsWithin_KeyAddedOutsideTheRanges_IsNoLongerTrue()
+    {
+        RangeSet ranges = AllBut(Bytes.Of("b"), Bytes.Of("d"));
+        PackedKeySet set = PackedKeySet.Empty.Add("a"u8).Add("e"u8);
+
+        Assert.Equal((true, true, false), (set.IsWithin(ranges), set.Add("c"u8).IsWithin(ranges), set.Add("d"u8).IsWithin(ranges)));
+    }
+
+    private static RangeSet AllBut(byte[] one, byte[] other)
+    {
+        (byte[] low, byte[] high) = Bytes.Order.Compare(one, other) < 0 ? (one, other) : (other, one);
+        return new([Bytes.Range([], low), Bytes.Range([.. low, 0], high), Bytes.Range([.. high, 0], null)]);
     }
 }

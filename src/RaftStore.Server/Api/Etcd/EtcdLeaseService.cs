@@ -108,7 +108,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     {
         KvView view = await ReadAsync(call, new ReadConstraints(IsStale: node.Status.IsLeaderless));
         AccountPermissions permissions = view.Table<AuthView>().PermissionsOf(call.Service.Caller.Account);
-        if (!permissions.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.Keys.All(key => permissions.MayRead(key))))
+        if (!permissions.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.MayBeReadBy(permissions)))
         {
             throw EtcdErrors.Of(Authorizer.Refuse(true));
         }
