@@ -85,7 +85,8 @@ public sealed class RangeCursor
     }
 
     /// <summary>Goes back to the first item.</summary>
-    public void Reset() => (_scan, _taken, More) = (BeginScan(), 0, false);
+    /// <param name="keepsSorted">False to free the sorted items. They are sorted again if they are read again.</param>
+    public void Reset(bool keepsSorted = true) => (_scan, _taken, More, _sorted) = (BeginScan(), 0, false, keepsSorted ? _sorted : null);
 
     /// <summary>Enumerates the remaining items. The items are copied lazily, about 64 KiB at a time.</summary>
     public IEnumerable<KvItem> Items()

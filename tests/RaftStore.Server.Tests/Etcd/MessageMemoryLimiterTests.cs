@@ -7,6 +7,7 @@ using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Auth;
 using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Etcd;
@@ -114,6 +115,30 @@ public sealed class MessageMemoryLimiterTests
 
         Assert.Null(memory.TryAcquire(greedy[0], 64 << 10));
         Assert.NotNull(memory.TryAcquire(new object(), 1 << 20));
+    }
+
+    // Defect: each short range was copied without a charge, however many a transaction had.
+    [Fact]
+    public async Task Transaction_ManyShortRanges_IsStreamed()
+    {
+        const int Keys = 20;
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        RequestOp[] puts = [.. Enumerable.Range(10, Keys).Select(i => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k{i}") } })];
+        long revision = (await etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] })).Header!.Revision;
+
+        // The store leaves every read of a given revision to the response.
+        RangeRequest read = new() { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l"), Revision = revision };
+        RangeRequest sorted = read with { SortTarget = SortTarget.Mod, SortOrder = SortOrder.Ascend };
+        TxnRequest request = new() { Success = [.. Enumerable.Range(0, 100).Select(i => new RequestOp { RequestRange = i % 2 == 0 ? read : sorted })] };
+        Request http = new();
+        EtcdCall call = new(new ServiceCallContext(default, RequiredPermission.Keys), default) { Http = http.Context };
+        TxnResponse held = await server.Service<EtcdTxnService>().TxnAsync(call, request);
+        http.End();
+        TxnResponse sent = await etcd.CallAsync(EtcdMethods.Txn, request);
+
+        Assert.InRange(held.Responses!.Sum(part => part.ResponseRange!.Kvs!.Count), Keys, 25 * Keys);
+        Assert.Equal(Enumerable.Repeat(Keys, 100), sent.Responses!.Select(part => part.ResponseRange!.Kvs!.Count));
     }
 
     private static RangeResponse Response(int bytes) => new() { Kvs = [new KeyValue { Value = new byte[bytes] }] };

@@ -1,6 +1,7 @@
 using System.Numerics;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
+using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Middleware;
 
@@ -14,8 +15,12 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     /// chunk of a response.</summary>
     private const int ItemsPerTimeSlice = 8192;
 
+    /// <summary>The key in <see cref="HttpContext.Items"/> for the bytes that the request has copied without a charge.</summary>
+    private static readonly object CopiedBytes = new();
+
     private readonly RangeCursor _cursor;
     private int _items;
+    private bool _isWritten;
     private int _sliceEnd = ItemsPerTimeSlice;
 
     private DeferredKeyValueList(RangeCursor cursor) => _cursor = cursor;
@@ -26,13 +31,15 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     /// <summary>The encoded length of the longest item, in bytes.</summary>
     public int LongestBytes { get; private set; }
 
-    /// <summary>Reads the items of a range. A short range is read immediately. For a long range, only the encoded size is computed now; the items are read
-    /// while the response is sent. If the result is a deferred list, the caller must keep the store's reader open until the request ends.</summary>
+    /// <summary>Reads the items of a range. Ranges are read immediately while the response is short. After that, only the encoded size is computed now;
+    /// the items are read while the response is sent. If the result is a deferred list, the caller must keep the store's reader open until the request
+    /// ends.</summary>
     /// <returns>The items, and whether the query's limit excluded any items.</returns>
     public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
     {
-        if (call.Http is { } http && cursor.MeasureSorting() is > MessageMemoryLimiter.FreeBytes and long sortingBytes
-            && await responses.HoldAsync(http, sortingBytes) is { } refused)
+        long sortingBytes = call.Http is null ? 0 : cursor.MeasureSorting();
+        bool isSortCharged = sortingBytes > MessageMemoryLimiter.FreeBytes;
+        if (isSortCharged && await responses.HoldAsync(call.Http!, sortingBytes) is { } refused)
         {
             throw EtcdErrors.OfMemory(refused);
         }
@@ -45,8 +52,9 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         }
 
         bool more = cursor.More;
-        cursor.Reset();
-        return (call.Http is null || items.EncodedBytes <= MessageMemoryLimiter.FreeBytes ? items.Read() : items, more);
+        bool readsNow = call.Http is null || items.EncodedBytes == 0 || TryTakeFreeBytes(call.Http, items.EncodedBytes);
+        cursor.Reset(keepsSorted: readsNow || isSortCharged);
+        return (readsNow ? items.Read() : items, more);
     }
 
     /// <summary>Finds all deferred lists in a response.</summary>
@@ -80,14 +88,22 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     }
 
     /// <summary>Enumerates the items, copying each one out of the store.</summary>
-    public IEnumerable<KeyValue> Items() => _cursor.Items().Select(item => item.ToMessage());
+    public IEnumerable<KeyValue> Items()
+    {
+        foreach (KvItem item in _cursor.Items())
+        {
+            yield return item.ToMessage();
+        }
+
+        _cursor.Reset(keepsSorted: false);
+    }
 
     /// <summary>Encodes the next chunk of items as a repeated field. A chunk has about <see cref="ResponseMemoryLimiter.ChunkBytes"/> bytes.</summary>
     /// <returns>True if the last item has been written.</returns>
     public bool WriteChunk(IBufferWriter<byte> target, int field)
     {
         int written = 0;
-        return _cursor.Visit((in KvItemSpan item) =>
+        _isWritten = _isWritten || _cursor.Visit((in KvItemSpan item) =>
         {
             if (written >= ResponseMemoryLimiter.ChunkBytes)
             {
@@ -97,6 +113,21 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
             written += Write(target, field, item);
             return true;
         });
+        if (_isWritten)
+        {
+            // Free what the cursor holds, because the response may have thousands of other ranges.
+            _cursor.Reset(keepsSorted: false);
+        }
+
+        return _isWritten;
+    }
+
+    /// <summary>All ranges of a request share one allowance, because a transaction can have thousands of short ones.</summary>
+    private static bool TryTakeFreeBytes(HttpContext http, long bytes)
+    {
+        long total = bytes + (http.Items.TryGetValue(CopiedBytes, out object? copied) ? (long)copied! : 0);
+        http.Items[CopiedBytes] = total;
+        return total <= MessageMemoryLimiter.FreeBytes;
     }
 
     /// <summary>The length of a <see cref="KeyValue"/>. Fields with their default value are left out.</summary>
