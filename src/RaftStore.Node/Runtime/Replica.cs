@@ -80,6 +80,9 @@ public sealed class Replica
     /// only.</summary>
     internal long ResponseCount => _loop.ResponseCount;
 
+    /// <summary>The longest command that <see cref="WriteAsync"/> takes, in bytes.</summary>
+    public static int MaxCommandBytes => ForwardCodec.MaxCommandBytes;
+
     /// <summary>Unfinished requests from callers here and on other nodes.</summary>
     internal int Waiters => _inputs.Waiters;
 

@@ -327,6 +327,12 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
 
             // The state machine checks the caller's permissions again when it applies the command.
             command = call.Caller.IsAuthenticated ? AuthorizedCommand.Encode(call.Caller.Account, command.Span) : command;
+            if (command.Length > Replica.MaxCommandBytes)
+            {
+                return new ChangeOutcome(default, new Problem(ProblemType.ValueTooLarge,
+                    $"The keys and values together are longer than a log entry, which has {Replica.MaxCommandBytes} bytes. Shorten the key or the value."));
+            }
+
             WriteOutcome written = await Replica.WriteAsync(command, DeadlineOf(call), resumeOn, call.WaitsForLeader);
             (isApplied, extraCost) = (written.Certainty == WriteCertainty.Applied, admission.Queued is null ? 0 : RequestCost.Extra(written.Result));
             return OutcomeOf(call, written);

@@ -67,6 +67,10 @@ public sealed class MessageMemoryLimiterTests
         await etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = EtcdCaller.Bytes("long"), Value = new byte[16 << 20] });
 
         Assert.Equal(16 << 20, (await etcd.ListAsync("long")).Kvs![0].Value.Length);
+
+        // Defect: the longest key with the longest value was an internal error.
+        Assert.Equal((StatusCode.InvalidArgument, "etcdserver: request is too large"),
+            await etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = new byte[64 << 10], Value = new byte[16 << 20] }));
     }
 
     [Fact]
