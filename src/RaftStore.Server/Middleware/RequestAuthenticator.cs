@@ -52,7 +52,7 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
 
             // As in etcd, a password is ignored while authentication is off. It may be meant for a proxy.
             bool isIgnored = rules is { IsEnabled: false } && (request.Policy.IsEtcd || request.Permission == RequiredPermission.Metrics);
-            return isIgnored ? new((anonymous, null)) : authenticator.LogInAsync(anonymous, credentials[Basic.Length..]);
+            return isIgnored ? new((anonymous, null)) : authenticator.LogInAsync(anonymous, credentials[Basic.Length..], context.RequestAborted);
         }
 
         return new((rules is { IsEnabled: true } && !context.Request.Headers.ContainsKey(ProxiedHeader)

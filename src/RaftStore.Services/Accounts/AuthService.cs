@@ -151,7 +151,8 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
     }
 
     /// <summary>Checks a user's password and issues a token.</summary>
-    public async ValueTask<(NewToken? Made, Problem? Problem)> LogInAsync(ServiceCallContext asked, string user, string password)
+    public async ValueTask<(NewToken? Made, Problem? Problem)> LogInAsync(
+        ServiceCallContext asked, string user, string password, CancellationToken cancellationToken)
     {
         asked.Audit?.NoteAbout(user);
 
@@ -163,7 +164,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
             return (null, unread);
         }
 
-        (Caller caller, Problem? wrong) = await authenticator.LogInAsync(user, password, asked.Caller.From);
+        (Caller caller, Problem? wrong) = await authenticator.LogInAsync(user, password, asked.Caller.From, cancellationToken);
         if (wrong is not null || rules.Find(caller.Account) is not { } account)
         {
             return (null, wrong ?? new Problem(ProblemType.Unauthenticated, "The user has just been removed."));

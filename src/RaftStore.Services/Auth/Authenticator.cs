@@ -23,7 +23,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
     private readonly ConcurrentDictionary<string, ValidatedToken> _known = new(StringComparer.Ordinal);
 
     /// <summary>Checks a name and a password.</summary>
-    public async ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(string user, string password, IPAddress? from)
+    public async ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(string user, string password, IPAddress? from, CancellationToken cancellationToken)
     {
         Caller anonymous = new(0, null, from);
         if (permissions.Rules?.FindUser(user) is { } known && passwords.Remembers(known, password, from))
@@ -38,7 +38,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
         }
 
         AuthAccount? account = permissions.Rules?.FindUser(user);
-        return await passwords.CheckAsync(user, account, password, from) is { } wrong
+        return await passwords.CheckAsync(user, account, password, from, cancellationToken) is { } wrong
             ? (anonymous with { Claimed = user }, wrong) : (CallerOf(account, anonymous), null);
     }
 
@@ -49,8 +49,8 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
         : new(account.Number, account.Name, anonymous.From) { Port = anonymous.Port, SecretRevision = account.SecretRevision, ExpiresMs = account.ExpiresMs };
 
     /// <summary>Checks the base64 credentials of HTTP's Basic scheme.</summary>
-    public ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(Caller anonymous, string encoded) =>
-        TryReadPair(encoded, out string user, out string password) ? LogInAsync(user, password, anonymous.From)
+    public ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(Caller anonymous, string encoded, CancellationToken cancellationToken) =>
+        TryReadPair(encoded, out string user, out string password) ? LogInAsync(user, password, anonymous.From, cancellationToken)
         : new((anonymous, new Problem(ProblemType.Unauthenticated, "The header Authorization does not have the form of 'Basic'.")));
 
     /// <summary>Returns the user named in a client certificate, or <paramref name="anonymous"/> if there is no such user.</summary>

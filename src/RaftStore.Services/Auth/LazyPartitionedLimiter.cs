@@ -23,7 +23,7 @@ internal sealed class LazyPartitionedLimiter<TKey>(Func<TKey, RateLimitPartition
     public RateLimitLease AttemptAcquire(TKey key, int permitCount = 1) => Inner.AttemptAcquire(key, permitCount);
 
     /// <inheritdoc cref="PartitionedRateLimiter{TKey}.AcquireAsync"/>
-    public ValueTask<RateLimitLease> AcquireAsync(TKey key) => Inner.AcquireAsync(key);
+    public ValueTask<RateLimitLease> AcquireAsync(TKey key, CancellationToken cancellationToken) => Inner.AcquireAsync(key, permitCount: 1, cancellationToken);
 
     /// <inheritdoc/>
     public void Dispose() => _inner?.Dispose();

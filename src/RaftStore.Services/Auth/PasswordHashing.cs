@@ -8,6 +8,7 @@ using System.Text.RegularExpressions;
 using System.Threading.RateLimiting;
 using Microsoft.AspNetCore.Identity;
 using Microsoft.Extensions.Options;
+using RaftStore.Cluster.Limits;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Auth;
@@ -18,10 +19,10 @@ internal sealed partial class PasswordHashing : IDisposable
     /// <summary>The maximum password length.</summary>
     public const int MaxLength = 1024;
 
-    /// <summary>The maximum number of failed logins per minute for one user from one address.</summary>
+    /// <summary>The maximum number of different wrong passwords per minute for one user from one address.</summary>
     private const int MaxFailures = 10;
 
-    /// <summary>The maximum number of failed logins per minute from one address, across all users.</summary>
+    /// <summary>The maximum number of different wrong passwords per minute from one address, across all users.</summary>
     private const int MaxAddressFailures = 100;
 
     /// <summary>The maximum number of queued password checks per address. At most this many addresses may have password checks in the queue. Addresses are
@@ -36,7 +37,10 @@ internal sealed partial class PasswordHashing : IDisposable
 
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
 
-    private readonly PasswordHasher<string> _hasher;
+    private readonly IPasswordHasher<string> _hasher;
+    private readonly ILogger _log;
+    private readonly TimeProvider _time;
+    private readonly LogThrottle _warnings = new(intervalMs: 1000);
     private readonly ConcurrencyLimiter _hashing = new(new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting });
     private readonly LazyPartitionedLimiter<(string User, IPAddress From)> _failures = Limiter<(string User, IPAddress From)>(MaxFailures);
     private readonly LazyPartitionedLimiter<(string User, IPAddress From)> _misses = Limiter<(string User, IPAddress From)>(MaxFailures);
@@ -48,13 +52,20 @@ internal sealed partial class PasswordHashing : IDisposable
     /// would wait for hashing each time. The cache holds only keyed hashes of the passwords, and the hash key never leaves this process.</summary>
     private readonly ConcurrentDictionary<string, UInt128> _verified = new(StringComparer.Ordinal);
 
+    /// <summary>The guesses that were found wrong; see <see cref="GuessOf"/>. Repeating one teaches an attacker nothing, so it is neither hashed nor counted
+    /// again. Otherwise a client with an old password would lock out all others at its address.</summary>
+    private readonly ConcurrentDictionary<UInt128, bool> _wrong = new();
+
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
     private readonly Lazy<string> _dummyHash;
 
-    /// <param name="iterations">The cost of a new hash. Only tests lower it.</param>
-    public PasswordHashing(int iterations = Iterations)
+    /// <param name="log">Gets a warning for refused logins.</param>
+    /// <param name="hasher">The slow hash. Only tests replace it.</param>
+    /// <param name="time">The clock that spaces the warnings; null for the machine's.</param>
+    public PasswordHashing(ILogger<PasswordHashing> log, IPasswordHasher<string>? hasher = null, TimeProvider? time = null)
     {
-        _hasher = new PasswordHasher<string>(Options.Create(new PasswordHasherOptions { IterationCount = iterations }));
+        (_log, _time) = (log, time ?? TimeProvider.System);
+        _hasher = hasher ?? new PasswordHasher<string>(Options.Create(new PasswordHasherOptions { IterationCount = Iterations }));
         _dummyHash = new Lazy<string>(() => _hasher.HashPassword("", Convert.ToHexString(RandomNumberGenerator.GetBytes(32))));
     }
 
@@ -99,7 +110,8 @@ internal sealed partial class PasswordHashing : IDisposable
         }
 
         bool isCorrect = right == DigestOf(password);
-        using RateLimitLease mayMiss = _misses.AttemptAcquire(who, permitCount: isCorrect ? 0 : 1);
+        bool isNewGuess = !isCorrect && !_wrong.ContainsKey(GuessOf(account.Name, account, password));
+        using RateLimitLease mayMiss = _misses.AttemptAcquire(who, permitCount: isNewGuess ? 1 : 0);
         using RateLimitLease mayTry = _failures.AttemptAcquire(who, permitCount: 0);
         return isCorrect && mayMiss.IsAcquired && mayTry.IsAcquired;
     }
@@ -107,39 +119,69 @@ internal sealed partial class PasswordHashing : IDisposable
     /// <summary>Checks a password. The check takes the same time if the user does not exist or has no password.</summary>
     /// <param name="account">The user; null if there is none with that name.</param>
     /// <param name="from">Where the request comes from.</param>
+    /// <param name="cancellationToken">Takes the check out of the queue.</param>
     /// <returns>Null if the password is correct.</returns>
-    public async ValueTask<Problem?> CheckAsync(string user, AuthAccount? account, string password, IPAddress? from)
+    public async ValueTask<Problem?> CheckAsync(string user, AuthAccount? account, string password, IPAddress? from, CancellationToken cancellationToken)
     {
         IPAddress address = from ?? IPAddress.None;
-        (string, IPAddress) who = (user, address);
-        if (!AuthRecord.IsName(user) || password.Length > MaxLength)
+        try
         {
-            return Wrong(address);
-        }
+            Problem? refused = AuthRecord.IsName(user) && password.Length <= MaxLength
+                ? await CheckInTurnAsync(user, account, password, address, cancellationToken) : Wrong();
+            if (refused is not null && _warnings.TryPass((long)_time.GetElapsedTime(0).TotalMilliseconds, out int held))
+            {
+                // A name that belongs to no user may be a password that was typed into the wrong field.
+                LogRefused(_log, account?.Name ?? "an unknown user", address, refused.Detail, held);
+            }
 
+            return refused;
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // An error rather than an exception, so that the audit log does not record a success.
+            return TooBusy();
+        }
+    }
+
+    private async ValueTask<Problem?> CheckInTurnAsync(
+        string user, AuthAccount? account, string password, IPAddress address, CancellationToken cancellationToken)
+    {
         // The failure limits are checked after the wait, so that queued guesses cannot bypass them.
-        using RateLimitLease permit = await _hashingByAddress.AcquireAsync(address);
+        using RateLimitLease permit = await _hashingByAddress.AcquireAsync(address, cancellationToken);
         using RateLimitLease mayTryAny = _addressFailures.AttemptAcquire(address, permitCount: 0);
         if (!mayTryAny.IsAcquired)
         {
             return MustWait($"There were {MaxAddressFailures} wrong passwords from your address in a minute.");
         }
 
-        using RateLimitLease mayTry = _failures.AttemptAcquire(who, permitCount: 0);
+        using RateLimitLease mayTry = _failures.AttemptAcquire((user, address), permitCount: 0);
         if (!mayTry.IsAcquired)
         {
             return MustWait($"There were {MaxFailures} wrong passwords in a minute.");
         }
 
-        if (permit.IsAcquired && account is not null && _verified.TryGetValue(account.Secret, out UInt128 right) && right == DigestOf(password))
+        // Remembers counts its misses. A plain lookup here would let an attacker guess for free, by cancelling each login that has to wait.
+        if (permit.IsAcquired && account is not null && Remembers(account, password, address))
         {
             return null;
         }
 
-        using RateLimitLease? turn = permit.IsAcquired ? await _hashing.AcquireAsync() : null;
-        if (turn?.IsAcquired != true)
+        using RateLimitLease? turn = permit.IsAcquired ? await _hashing.AcquireAsync(permitCount: 1, cancellationToken) : null;
+        return turn?.IsAcquired == true ? await VerifyAsync(user, account, password, address) : TooBusy();
+    }
+
+    /// <summary>Hashes a password, unless an earlier login in the queue had the same one. The caller must hold <see cref="_hashing"/>.</summary>
+    private async ValueTask<Problem?> VerifyAsync(string user, AuthAccount? account, string password, IPAddress address)
+    {
+        UInt128 guess = GuessOf(user, account, password);
+        if (_wrong.ContainsKey(guess))
         {
-            return TooBusy();
+            return Wrong();
+        }
+
+        if (account is not null && _verified.TryGetValue(account.Secret, out UInt128 right) && right == DigestOf(password))
+        {
+            return null;
         }
 
         string hash = account?.Secret is { Length: > 0 } own and not AuthAccount.LockedSecret ? own : _dummyHash.Value;
@@ -147,17 +189,25 @@ internal sealed partial class PasswordHashing : IDisposable
             ? BCrypt.Net.BCrypt.Verify(password, hash) : _hasher.VerifyHashedPassword("", hash, password) != PasswordVerificationResult.Failed);
         if (!isCorrect || account is null || password.Length == 0)
         {
-            _failures.AttemptAcquire(who).Dispose();
-            return Wrong(address);
+            Remember(_wrong, guess, true);
+            _failures.AttemptAcquire((user, address)).Dispose();
+            _addressFailures.AttemptAcquire(address).Dispose();
+            return Wrong();
         }
 
-        if (_verified.Count >= MaxRemembered)
-        {
-            _verified.Clear();
-        }
-
-        _verified[account.Secret] = DigestOf(password);
+        Remember(_verified, account.Secret, DigestOf(password));
         return null;
+    }
+
+    private static void Remember<TKey, TValue>(ConcurrentDictionary<TKey, TValue> cache, TKey key, TValue value)
+        where TKey : notnull
+    {
+        if (cache.Count >= MaxRemembered)
+        {
+            cache.Clear();
+        }
+
+        cache[key] = value;
     }
 
     private static LazyPartitionedLimiter<TKey> Limiter<TKey>(int maxFailures)
@@ -169,11 +219,13 @@ internal sealed partial class PasswordHashing : IDisposable
 
     private static Problem TooBusy() => new(ProblemType.Overloaded, "Too many passwords are being checked. Try again, or log in once and use the token.");
 
-    private Problem Wrong(IPAddress address)
-    {
-        _addressFailures.AttemptAcquire(address).Dispose();
-        return new Problem(ProblemType.Unauthenticated, "The user name or the password is wrong.");
-    }
+    private static Problem Wrong() => new(ProblemType.Unauthenticated, "The user name or the password is wrong.");
+
+    [LoggerMessage(1150, LogLevel.Warning, "Refused a login as {User} from {Address}: {Reason} {Held} more were refused since the last such line")]
+    private static partial void LogRefused(ILogger logger, string user, IPAddress address, string reason, int held);
+
+    /// <summary>Identifies a guess. It includes the user's stored hash, because a wrong password may become the right one.</summary>
+    private UInt128 GuessOf(string user, AuthAccount? account, string password) => DigestOf($"{user.Length} {user}{account?.Secret} {password}");
 
     private UInt128 DigestOf(string password) => new TokenHash(HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes(password))).Value;
 

@@ -1,12 +1,14 @@
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Infrastructure;
+using Microsoft.AspNetCore.Identity;
 using Microsoft.AspNetCore.Mvc.Testing;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Auth;
 
@@ -106,7 +108,8 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
     protected override void ConfigureWebHost(IWebHostBuilder builder)
     {
         builder.ConfigureServices(services => services
-            .Replace(ServiceDescriptor.Singleton(_ => new PasswordHashing(iterations: 1000)))
+            .Replace(ServiceDescriptor.Singleton(provider => new PasswordHashing(provider.GetRequiredService<ILogger<PasswordHashing>>(),
+                new PasswordHasher<string>(Options.Create(new PasswordHasherOptions { IterationCount = 1000 })))))
             .Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromSeconds(5)));
 
         // Some tests stop reading until they have written much. On a busy machine, that takes longer than the server allows.

@@ -41,7 +41,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
             throw EtcdErrors.AuthNotEnabled();
         }
 
-        (NewToken? made, Problem? refused) = await auth.LogInAsync(call.Service, request.Name ?? "", request.Password ?? "");
+        (NewToken? made, Problem? refused) = await auth.LogInAsync(call.Service, request.Name ?? "", request.Password ?? "", call.Cancelled);
         return made is not null ? new AuthenticateResponse { Header = node.Header(), Token = made.Token }
             : throw (refused!.Type == ProblemType.Unauthenticated ? EtcdErrors.WrongPassword() : EtcdErrors.Of(refused));
     }

@@ -74,7 +74,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
             return malformed;
         }
 
-        (NewToken? made, Problem? refused) = await auth.LogInAsync(request.Call, body.User, body.Password);
+        (NewToken? made, Problem? refused) = await auth.LogInAsync(request.Call, body.User, body.Password, context.RequestAborted);
         return refused ?? Write(context, AuthJson.ToResponse(made!));
     }
 
