@@ -60,6 +60,16 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
         Assert.Equal(401, await AskAsync("POST", "/v1/auth/login", """{"user":"nobody","password":"hers"}"""));
     }
 
+    [Theory]
+    [InlineData("/v3/lease/keepalive")]
+    [InlineData("/v3/election/observe")]
+    public async Task GatewayStream_WithoutAToken_GetsTheErrorAsAnObject(string path)
+    {
+        using HttpResponseMessage response = await SendAsync("POST", path, "{}", credentials: null);
+
+        Assert.Equal("etcdserver: user name is empty", (string?)(await OneNode.JsonAsync(response))["error"]!["message"]);
+    }
+
     [Fact]
     public async Task Token_OfAMachine_IsShownOnceAndCanBeTakenBack()
     {

@@ -30,7 +30,8 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         bool isJson = context.Request.Path.Value?.StartsWith(JsonPath, StringComparison.Ordinal) == true;
         if (isJson)
         {
-            WriteJson(context.Response, EtcdErrors.Of(problem));
+            bool isStream = context.GetEndpoint()?.Metadata.GetMetadata<EtcdMethod>() is { Method.Type: not MethodType.Unary };
+            WriteJson(context.Response, EtcdErrors.Of(problem), isStream);
         }
 
         return isJson;
@@ -49,7 +50,10 @@ internal sealed class EtcdErrorFormat : IErrorFormat
     }
 
     /// <summary>Writes an error of the JSON API. The error's trailers become headers, and the gRPC retry delay is also sent as <c>Retry-After</c>.</summary>
-    public static void WriteJson(HttpResponse response, RpcException error)
+    /// <param name="response">The response to write to.</param>
+    /// <param name="error">The error.</param>
+    /// <param name="isStream">True for a streaming method. etcd gives its errors the stream's format, even before the first message.</param>
+    public static void WriteJson(HttpResponse response, RpcException error, bool isStream = false)
     {
         if (!response.HasStarted && error.Trailers.GetValue(EtcdErrors.PushbackKey) is { } pushbackMs)
         {
@@ -57,7 +61,14 @@ internal sealed class EtcdErrorFormat : IErrorFormat
             response.Headers.RetryAfter = (int.Parse(pushbackMs, CultureInfo.InvariantCulture) / 1000).ToString(CultureInfo.InvariantCulture);
         }
 
-        WriteJson(response, error.Status);
+        if (isStream)
+        {
+            WriteStreamEnd(response, error.Status);
+        }
+        else
+        {
+            WriteJson(response, error.Status);
+        }
     }
 
     /// <summary>Writes an error of the JSON API.</summary>
