@@ -17,6 +17,12 @@ public interface INodeObserver
     /// <summary>Called whenever applied entries become visible to readers, with the time spent applying them.</summary>
     void Applied(TimeSpan duration);
 
+    /// <summary>Called when a single entry has taken a second or more to apply.</summary>
+    /// <param name="index">The entry's index.</param>
+    /// <param name="account">The name of the user or token that sent it; null if there is none.</param>
+    /// <param name="duration">How long later entries had to wait.</param>
+    void SlowEntryApplied(long index, string? account, TimeSpan duration);
+
     /// <summary>Called with a member's name and the round-trip time of a status request to it. A leader polls every voter once a second.</summary>
     void PeerResponded(string peer, TimeSpan roundTrip);
 

@@ -44,6 +44,9 @@ public static class KvCommand
             .Select(part => part is > 32 and < 127 and not (byte)'%' ? $"{(char)part}" : $"%{Convert.ToHexString([part])}"));
     }
 
+    /// <summary>The number of the account that sent a valid command; 0 for none.</summary>
+    public static long AccountOf(ReadOnlySpan<byte> command) => CommandLayout.TryRead(command, out AuthorizedCommand authorized) ? authorized.Account : 0;
+
     /// <summary>True if the command can make the store larger.</summary>
     public static bool MayGrow(ReadOnlySpan<byte> command) => CommandRegistry.Find(command)?.MayGrow(command) == true;
 

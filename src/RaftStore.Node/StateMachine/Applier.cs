@@ -1,3 +1,4 @@
+using RaftStore.Kv.Tables;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Writes;
 
@@ -22,6 +23,9 @@ internal sealed class Applier
     /// as applying the entries took.</summary>
     private const int MinReclaimUs = 100;
 
+    /// <summary>An entry that takes this long to apply is reported, in microseconds. Clients notice such a pause.</summary>
+    private const int SlowEntryUs = 1_000_000;
+
     private readonly LoopContext _context;
     private readonly RaftNode _core;
     private readonly WritePath _writes;
@@ -34,6 +38,9 @@ internal sealed class Applier
     private EntryBatch? _batch;
     private EntryBatch.Enumerator _entries;
     private bool _isInEntry;
+
+    // When the current entry began, in microseconds. Set only if there is an observer.
+    private long _entryStartUs;
 
     // Time spent applying since memory was last reclaimed, in microseconds.
     private long _appliedUs;
@@ -218,6 +225,7 @@ internal sealed class Applier
             {
                 _isInEntry = false;
                 Entry ended = _entries.Current;
+                ReportIfSlow(ended);
                 _writes.EntryApplied(ended, result);
                 if (ended.Id.Index == batch.LastIndex)
                 {
@@ -239,6 +247,7 @@ internal sealed class Applier
             {
                 _entries.MoveNext();
                 Entry entry = _entries.Current;
+                _entryStartUs = _context.Options.Observer is null ? 0 : _microseconds();
 
                 // An entry that is not a command only advances the applied index and the cluster time.
                 _store!.Begin(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
@@ -250,6 +259,15 @@ internal sealed class Applier
         catch (Exception cause)
         {
             throw new ApplyException(_entries.Current.Id, cause);
+        }
+    }
+
+    private void ReportIfSlow(Entry entry)
+    {
+        if (_context.Options.Observer is { } observer && _microseconds() - _entryStartUs is >= SlowEntryUs and long tookUs && entry.Kind == EntryKind.Command)
+        {
+            string? account = _store!.Current.Table<AuthView>().Find(KvCommand.AccountOf(entry.Payload))?.Name;
+            observer.SlowEntryApplied(entry.Id.Index, account, TimeSpan.FromMicroseconds(tookUs));
         }
     }
 

@@ -5,8 +5,8 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Telemetry;
 
-/// <summary>Records metrics about the stages of a write and about peers. The node calls these methods on its event loop.</summary>
-internal sealed class NodeTelemetry(Meter meter) : INodeObserver
+/// <summary>Records metrics about the stages of a write and about peers, and logs slow entries. The node calls these methods on its event loop.</summary>
+internal sealed partial class NodeTelemetry(Meter meter, ILogger<NodeTelemetry> log) : INodeObserver
 {
     private readonly Histogram<double> _sync = Create(meter, "raftstore_log_sync_duration_seconds", "Time to write a batch to the log and sync it.");
 
@@ -35,10 +35,18 @@ internal sealed class NodeTelemetry(Meter meter) : INodeObserver
     public void Applied(TimeSpan duration) => _apply.Record(duration.TotalSeconds);
 
     /// <inheritdoc/>
+    public void SlowEntryApplied(long index, string? account, TimeSpan duration) =>
+        LogSlowEntry(log, index, account ?? "none", (long)duration.TotalMilliseconds);
+
+    /// <inheritdoc/>
     public void PeerResponded(string peer, TimeSpan roundTrip) => _roundTrip.Record(roundTrip.TotalSeconds, new KeyValuePair<string, object?>("peer", peer));
 
     /// <inheritdoc/>
     public void PeerSendFailed(string peer) => _sendFailures.Add(1, new KeyValuePair<string, object?>("peer", peer));
+
+    [LoggerMessage(1160, LogLevel.Warning,
+        "Entry {Index} (account: {Account}) took {DurationMs} ms to apply, and later writes waited. If the machine was not busy, lower --request-cost-limit")]
+    private static partial void LogSlowEntry(ILogger logger, long index, string account, long durationMs);
 
     private static Histogram<double> Create(Meter meter, string name, string help) =>
         meter.CreateHistogram(name, "s", help, advice: RequestTelemetry.LatencyBuckets);

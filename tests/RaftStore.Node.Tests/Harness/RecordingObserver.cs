@@ -13,6 +13,8 @@ internal sealed class RecordingObserver : INodeObserver
 
     public List<TimeSpan> Applies { get; } = [];
 
+    public List<(long Index, string? Account)> SlowEntries { get; } = [];
+
     public List<string> RoundTrips { get; } = [];
 
     public List<string> SendFailures { get; } = [];
@@ -22,6 +24,8 @@ internal sealed class RecordingObserver : INodeObserver
     public void Committed(TimeSpan duration) => Commits.Add(duration);
 
     public void Applied(TimeSpan duration) => Applies.Add(duration);
+
+    public void SlowEntryApplied(long index, string? account, TimeSpan duration) => SlowEntries.Add((index, account));
 
     public void PeerResponded(string peer, TimeSpan roundTrip) => RoundTrips.Add(peer);
 

@@ -1,3 +1,6 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Node.Tests.Snapshots;
@@ -28,6 +31,25 @@ public sealed class HookTests
         Assert.Equal(TimeSpan.FromMilliseconds(70), Assert.Single(observer.Commits));
         Assert.InRange(Assert.Single(observer.Applies), TimeSpan.FromMicroseconds(100), TimeSpan.FromMilliseconds(1));
         Assert.Equal(TimeSpan.FromMicroseconds(1500), Assert.Single(observer.Syncs));
+    }
+
+    [Fact]
+    public void Observer_SlowEntry_GetsItsIndexAndAccount()
+    {
+        RecordingObserver observer = new();
+        TestCluster cluster = new(1, options => options with { Observer = observer }, usPerStep: 50_000);
+        TestNode leader = cluster.RunUntilLeader();
+        AuthAccount ada = new("ada", IsToken: false, Number: 10, Secret: "", SecretRevision: 0, ExpiresMs: 0, Roles: []);
+        cluster.Await(leader.Replica.WriteAsync(new AuthChange(0, IsEnabled: false) { Puts = [ada] }.Encode(), cluster.NowMs + 60_000));
+        for (int i = 0; i < 30; i++)
+        {
+            cluster.Await(cluster.Write(leader, $"k{i}", "1"));
+        }
+
+        ReadOnlyMemory<byte> delete = AuthorizedCommand.Encode(ada.Number, DeleteRangeCommand.Encode(KeyRange.From(default)));
+        cluster.Await(leader.Replica.WriteAsync(delete, cluster.NowMs + 60_000));
+
+        Assert.Equal((leader.Replica.View!.AppliedIndex, "ada"), Assert.Single(observer.SlowEntries));
     }
 
     [Fact]
