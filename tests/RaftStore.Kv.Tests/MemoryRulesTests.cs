@@ -160,6 +160,8 @@ public sealed class MemoryRulesTests : IDisposable
     [InlineData(ReaderKind.Client, false, false, 8)]
     [InlineData(ReaderKind.Client, true, false, 0)]
     [InlineData(ReaderKind.Client, true, true, 2)]
+    [InlineData(ReaderKind.WriteResponse, false, false, 0)]
+    [InlineData(ReaderKind.WriteResponse, false, true, 2)]
     [InlineData(ReaderKind.Backup, false, false, 0)]
     [InlineData(ReaderKind.Backup, false, true, 2)]
     [InlineData(ReaderKind.Node, false, true, 0)]

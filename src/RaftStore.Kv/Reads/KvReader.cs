@@ -62,7 +62,8 @@ public sealed class KvReader : IDisposable
     /// <summary>The oldest revision whose changes this reader can list. This revision does not change while the reader is open.</summary>
     public long FirstChange { get; }
 
-    internal ReaderKind Kind { get; }
+    /// <summary>Decides how long this reader may pin compacted versions.</summary>
+    public ReaderKind Kind { get; }
 
     /// <summary>The penalty points (strikes) that this reader has received for pinning compacted versions. <see cref="ReaderRegistry"/> expires a reader that
     /// has collected too many penalty points.</summary>

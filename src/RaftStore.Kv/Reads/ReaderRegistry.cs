@@ -7,6 +7,10 @@ public enum ReaderKind
     /// low.</summary>
     Client,
 
+    /// <summary>A reader for the response to a write, which the client cannot ask for again. The reader may pin compacted versions until memory runs
+    /// low.</summary>
+    WriteResponse,
+
     /// <summary>A backup. The reader may pin compacted versions until memory runs low.</summary>
     Backup,
 

@@ -90,7 +90,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// <summary>Deletes a range, and returns the deleted items. The caller must dispose of the outcome.</summary>
     public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCallContext call, KeyRange range)
     {
-        using KvReader? before = Replica.OpenReader();
+        using KvReader? before = Replica.OpenReader(ReaderKind.WriteResponse);
         return WithReader(await WriteAsync(call, new DeleteRangeCommand(range, wantsPrevious: true)), before);
     }
 
@@ -130,7 +130,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
 
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
-            using KvReader? before = Replica.OpenReader();
+            using KvReader? before = Replica.OpenReader(ReaderKind.WriteResponse);
             long cost = RequestCost.Estimate(transaction, command.Length);
             ChangeOutcome written = await ProposeAsync(call, command, cost, transaction.Ranges, transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
             return Noted(WithReader(written, before));
@@ -224,7 +224,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
 
     /// <summary>If parts of the result must still be read from the store (deferred parts), attaches a reader for them.</summary>
     /// <param name="before">A reader that was opened before the command was proposed. The open reader keeps the data in memory until the result has been
-    /// read.</param>
+    /// read. The new reader is of the same kind.</param>
     private ChangeOutcome WithReader(in ChangeOutcome outcome, KvReader? before)
     {
         if (outcome.Problem is not null || !outcome.Result.HasDeferred)
@@ -232,7 +232,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             return outcome;
         }
 
-        return Replica.OpenReader(ReaderKind.Client, before) is { } reader
+        return Replica.OpenReader(before?.Kind ?? ReaderKind.WriteResponse, before) is { } reader
             ? outcome with { Reader = reader } : outcome with { Problem = OutcomeMapper.OfResult(outcome.Result.LimitTo(0)) };
     }
 
