@@ -37,6 +37,9 @@ public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, B
 /// and has mode 0700.</summary>
 public sealed class DataDirectory : IDisposable
 {
+    /// <summary>The name of the file that <see cref="MarkAsOlderCopy"/> creates.</summary>
+    internal const string OlderCopyName = "older-copy";
+
     private const string LockName = "LOCK";
     private const string InstanceName = "instance";
     private const string ErasingName = "erasing";
@@ -92,6 +95,9 @@ public sealed class DataDirectory : IDisposable
     /// <summary>Marks this node's state as corrupt. The marker survives a restart.</summary>
     public QuarantineMarker Quarantine => new(_files, Path);
 
+    /// <summary>True if <see cref="MarkAsOlderCopy"/> was called since the directory's contents were last replaced or erased.</summary>
+    public bool IsOlderCopy => _files.FileExists(DurableFiles.Combine(Path, OlderCopyName));
+
     /// <summary>The node's identity; null while the directory is empty.</summary>
     public NodeIdentity? Identity { get; private set; }
 
@@ -101,6 +107,19 @@ public sealed class DataDirectory : IDisposable
 
     /// <summary>The directory that receives the old contents during a replacement. The directory's name contains the new cluster's id.</summary>
     public string ArchivePath(ClusterId replacement) => DirectoryReplacement.ArchivePath(Path, replacement);
+
+    /// <summary>Records durably that the log lacks entries that this node has acknowledged. The marker is an empty file, so it needs no data block on a full
+    /// disk.</summary>
+    /// <exception cref="StorageIoException">The marker may not have reached the disk.</exception>
+    public void MarkAsOlderCopy()
+    {
+        using (IFile marker = DurableFiles.CreateOrReplace(_files, DurableFiles.Combine(Path, OlderCopyName)))
+        {
+            marker.DataSync();
+        }
+
+        _files.SyncDirectory(Path);
+    }
 
     /// <summary>Removes whatever an earlier, unfinished attempt left under <see cref="ReplacementPath"/>.</summary>
     /// <exception cref="StorageIoException">Some files could not be removed. The leftover files are harmless.</exception>
@@ -238,7 +257,7 @@ public sealed class DataDirectory : IDisposable
             DirectoryReplacement.DeleteTree(files, DurableFiles.Combine(path, name));
         }
 
-        foreach (string name in files.ListFiles(path).Intersect([InstanceName, QuarantineMarker.Name]).ToArray())
+        foreach (string name in files.ListFiles(path).Intersect([InstanceName, QuarantineMarker.Name, OlderCopyName]).ToArray())
         {
             files.Delete(DurableFiles.Combine(path, name));
         }

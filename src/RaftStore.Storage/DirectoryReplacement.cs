@@ -51,7 +51,8 @@ internal static class DirectoryReplacement
         string archive = ArchivePath(path, replacement);
         files.CreateDirectory(archive);
         files.SyncDirectory(path);
-        ArchiveMarker(files, path, archive);
+        ArchiveMarker(files, path, archive, QuarantineMarker.Name);
+        ArchiveMarker(files, path, archive, DataDirectory.OlderCopyName);
         foreach (string name in names.Append(IdentityFile.Name))
         {
             Exchange(files, path, archive, name);
@@ -61,13 +62,13 @@ internal static class DirectoryReplacement
     /// <summary>The archive directory for the old data. The archive's name contains <paramref name="replacement"/>, which is the new cluster's id.</summary>
     internal static string ArchivePath(string path, ClusterId replacement) => DurableFiles.Combine(path, ArchivePrefix + replacement);
 
-    // The quarantine marker describes the old state, so it is archived first. The marker may already be gone if this replacement is being resumed.
-    private static void ArchiveMarker(IFileSystem files, string path, string archive)
+    // A marker describes the old state, so it is archived first. The marker may already be gone if this replacement is being resumed.
+    private static void ArchiveMarker(IFileSystem files, string path, string archive, string name)
     {
-        string marker = DurableFiles.Combine(path, QuarantineMarker.Name);
+        string marker = DurableFiles.Combine(path, name);
         if (files.FileExists(marker))
         {
-            files.Rename(marker, DurableFiles.Combine(archive, QuarantineMarker.Name));
+            files.Rename(marker, DurableFiles.Combine(archive, name));
             files.SyncDirectory(archive);
             files.SyncDirectory(path);
         }

@@ -46,6 +46,16 @@ public sealed class DataDirectoryTests
         Assert.Contains(restored.DataPath, lastLine, StringComparison.Ordinal);
         Assert.Contains($"kvctl member replace {restored.Name}", lastLine, StringComparison.Ordinal);
         await cluster.PutAsync(other, "k", "v2");
+
+        // Defect: without that leader, the next start succeeded, and the node voted.
+        foreach (TestNode node in cluster.Nodes.Where(node => node != restored))
+        {
+            node.Kill();
+        }
+
+        restored.Start();
+        Assert.Equal(3, await restored.Server.ExitCodeAsync());
+        Assert.Contains($"kvctl member replace {restored.Name}", LastLine(restored.Server.Output), StringComparison.Ordinal);
     }
 
     [Fact]

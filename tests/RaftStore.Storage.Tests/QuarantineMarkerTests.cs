@@ -83,6 +83,7 @@ public sealed class QuarantineMarkerTests
             crashed = false;
             CrashingFileSystem disk = Formed();
             MarkOf(disk).Write(Note);
+            MarkAsOlderCopy(disk);
             Form(disk, $"{Root}/recovery.tmp", coming);
             disk.CrashAt = disk.Operations + step;
             try
@@ -100,7 +101,28 @@ public sealed class QuarantineMarkerTests
             using DataDirectory reopened = DataDirectory.Open(disk, Root);
             Assert.Equal(reopened.Identity!.Cluster == coming ? null : Note, reopened.Quarantine.Read());
             Assert.Equal(reopened.Identity.Cluster == coming, disk.FileExists($"{Root}/before-{coming}/{QuarantineMarker.Name}"));
+            Assert.Equal(reopened.Identity.Cluster != coming, reopened.IsOlderCopy);
         }
+    }
+
+    [Fact]
+    public void OlderCopy_Marked_SurvivesAPowerCutUntilErased()
+    {
+        CrashingFileSystem disk = Formed();
+        MarkAsOlderCopy(disk);
+        disk.PowerCut(new Random(1));
+        disk.Restart();
+
+        using DataDirectory directory = DataDirectory.Open(disk, Root);
+        Assert.True(directory.IsOlderCopy);
+        directory.Erase();
+        Assert.False(directory.IsOlderCopy);
+    }
+
+    private static void MarkAsOlderCopy(CrashingFileSystem disk)
+    {
+        using DataDirectory directory = DataDirectory.Open(disk, Root);
+        directory.MarkAsOlderCopy();
     }
 
     private static QuarantineMarker MarkOf(CrashingFileSystem disk)

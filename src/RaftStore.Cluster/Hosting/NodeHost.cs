@@ -345,6 +345,11 @@ internal sealed class NodeHost : IAsyncDisposable
                 + "another directory");
         }
 
+        if (directory.IsOlderCopy)
+        {
+            throw OlderCopy("an earlier run found that the log lacks entries that this node had acknowledged");
+        }
+
         if (_settings.IsReadReplica && !identity.IsReadReplica)
         {
             throw new DataDirectoryException(directory.Path, -1, $"{identity.Name} did not join as a read replica, and cannot become one",
@@ -421,7 +426,7 @@ internal sealed class NodeHost : IAsyncDisposable
             return;
         }
 
-        Exception failure = exception is LostEntriesException lost ? OlderCopy(lost) : exception;
+        Exception failure = exception is LostEntriesException lost ? RefuseDirectory(lost) : exception;
         try
         {
             _failed.Cancel();
@@ -439,8 +444,27 @@ internal sealed class NodeHost : IAsyncDisposable
         _onFatal(failure);
     }
 
-    private DataDirectoryException OlderCopy(LostEntriesException lost) => new(
-        _settings.DataPath, -1, $"{lost.Message}: the directory was restored from an older copy, or its disk lost data that it had confirmed",
+    /// <summary>Marks the directory, because only the current leader can notice the lost entries. Under the next leader, the node would start and vote. A read
+    /// replica never votes, so it may try again.</summary>
+    private DataDirectoryException RefuseDirectory(LostEntriesException lost)
+    {
+        try
+        {
+            if (_directory is { Identity.IsReadReplica: false })
+            {
+                _directory.MarkAsOlderCopy();
+            }
+
+            return OlderCopy(lost.Message);
+        }
+        catch (StorageIoException failure)
+        {
+            return OlderCopy($"{lost.Message} (the next start may not notice this, because {failure.Message})");
+        }
+    }
+
+    private DataDirectoryException OlderCopy(string finding) => new(
+        _settings.DataPath, -1, $"{finding}: the directory was restored from an older copy, or its disk lost data that it had confirmed",
         $"The node may also have forgotten its votes, so {_settings.Name} must not run with this directory. Replace the node (kvctl member "
             + $"replace {_settings.Name}), or restore the latest state of the directory");
 
