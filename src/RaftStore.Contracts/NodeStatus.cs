@@ -46,6 +46,9 @@ public sealed record NodeStatus(
     /// <summary>The names of the members that have no open connection to this node; absent if all are connected.</summary>
     public IReadOnlyList<string>? DisconnectedPeers { get; init; }
 
+    /// <summary>The second processes of members that this node has refused in the last 15 seconds; absent if there are none.</summary>
+    public IReadOnlyList<DuplicatePeer>? DuplicatePeers { get; init; }
+
     /// <summary>True while this node's automatic backups are failing; otherwise absent. <see cref="BackupStatus.LastError"/> has the reason.</summary>
     public bool? BackupsFailing { get; init; }
 
@@ -62,6 +65,12 @@ public sealed record NodeStatus(
     /// <summary>The node's <c>--leader-priority</c>; absent if it is 0.</summary>
     public int? LeaderPriority { get; init; }
 }
+
+/// <summary>Two processes that run as the same member, from copies of one data directory.</summary>
+/// <param name="Name">The member's name.</param>
+/// <param name="Address">The peer address of the process that was there first.</param>
+/// <param name="RefusedAddress">The peer address of the refused process. If both advertise the same address, this is where its connection came from.</param>
+public sealed record DuplicatePeer(string Name, string Address, string RefusedAddress);
 
 /// <summary>A client whose requests are queued because the node is overloaded.</summary>
 /// <param name="Client">The client's identity: <c>account NAME</c>, or <c>address IP</c> for a client without an account.</param>

@@ -54,12 +54,11 @@ internal sealed class Bootstrapper : IDisposable
         _run = run;
         _fail = fail;
         _joinUrls = settings.Join;
-        ulong incarnation = NextRandom();
         PeerDiscovery? discovery = null;
         if (settings.Discover is { } target)
         {
             IHostResolver resolver = target.Server is { } server ? new DnsServerResolver(server) : new SystemResolver();
-            discovery = new PeerDiscovery(settings.Name, settings.PeerAdvertise, incarnation, settings.BootstrapExpect);
+            discovery = new PeerDiscovery(settings.Name, settings.PeerAdvertise, network.Incarnation, settings.BootstrapExpect);
             _discovery = new DiscoveryClient(target, resolver, _self, discovery, network) { Unserved = UnboundAddressFilter.Of(settings.PeerListen) };
         }
 
@@ -67,14 +66,14 @@ internal sealed class Bootstrapper : IDisposable
         {
             Name = _self.Name,
             Stage = NodeStage.Unknown,
-            Incarnation = incarnation,
+            Incarnation = network.Incarnation,
             PeerAddress = _self.PeerAddress,
             ClientAddress = _self.ClientAddress,
             UnboundAddresses = _discovery?.Unserved ?? [],
         };
         bool isGiven = identity is not null || (settings.Join.IsEmpty && discovery is null);
         _state = new BootstrapState(self, discovery, identity, isGiven ? initialMembers : null);
-        Acceptor = new PeerAcceptor(_self, RespondToProbe, network.Limits, network.Sockets, network.Log) { Incarnation = incarnation };
+        Acceptor = new PeerAcceptor(_self, RespondToProbe, network.Limits, network.Sockets, network.Log);
         if (_state.InitialMembers is { } list)
         {
             Form(list, identity);

@@ -197,6 +197,9 @@ internal sealed class NodeHost : IAsyncDisposable
             .Where(member => running.Transport.Self.ConnectsTo(member) && !running.Transport.HasConnectionFrom(member.Id))
         : [];
 
+    /// <inheritdoc cref="DuplicateGuard.Recent"/>
+    public IReadOnlyList<DuplicateProcess> DuplicatePeers => Running?.Transport.Duplicates.Recent ?? [];
+
     private RunningNode? Running => Volatile.Read(ref _running);
 
     /// <summary>Opens and locks the data directory and starts listening for peers. Forming or joining a cluster continues in the background.</summary>

@@ -80,7 +80,10 @@ internal sealed class RunningNode : IDisposable
         {
             LogRecovery(log, identity, recovered, watch.ElapsedMilliseconds);
             Configuration members = recovered.Start.Initial.Configuration;
-            PeerIdentity self = new(identity.Cluster, identity.Node, identity.Name, settings.Advertise, settings.PeerAdvertise, identity.IsReadReplica);
+            PeerIdentity self = new(identity.Cluster, identity.Node, identity.Name, settings.Advertise, settings.PeerAdvertise, identity.IsReadReplica)
+            {
+                Incarnation = network.Incarnation,
+            };
             Replica? started = null;
             PeerTransport transport = new(self, () => Volatile.Read(ref started)?.Status.AppliedConfiguration ?? members,
                 member => AddressesOf(member, settings, findMoved), network.Limits, network.Sockets, network.Log);

@@ -58,6 +58,18 @@ internal sealed class OutgoingConnection : IDisposable
     /// <summary>The IP address and port at which the peer last accepted this channel; null if it never has. Any thread may read this property.</summary>
     public string? LastAddress { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
+    /// <summary>True from the handshake until the connection is found to be lost.</summary>
+    public bool IsConnected
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _socket is not null && !_isBroken;
+            }
+        }
+    }
+
     public void Start() => _thread.Start();
 
     /// <summary>Sends or queues a frame. Never blocks.</summary>
@@ -357,6 +369,8 @@ internal sealed class OutgoingConnection : IDisposable
 }
 
 /// <summary>The options shared by all outgoing connections of a node.</summary>
+/// <param name="Admit">See <see cref="PeerTransport.Admit"/>.</param>
 /// <param name="Accepted">Called with a peer's handshake response once the peer has accepted a connection.</param>
 internal sealed record OutgoingConnectionOptions(
-    PeerLimits Limits, PeerSockets Sockets, PeerCallbacks Events, Action<NodeId, HandshakeResponse> Accepted, ILogger Log);
+    PeerLimits Limits, PeerSockets Sockets, PeerCallbacks Events, Action<NodeId, PeerProcess, string> Admit, Action<NodeId, HandshakeResponse> Accepted,
+    ILogger Log);

@@ -28,9 +28,6 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     private MemberCertificateCheck? _members;
     private IBootstrapHandler? _bootstrap;
 
-    /// <inheritdoc cref="HandshakeResponse.Incarnation"/>
-    public ulong Incarnation { get; init; }
-
     /// <summary>Passes bootstrap connections to this handler from now on. Until this method is called, bootstrap connections are refused with a retryable
     /// error.</summary>
     public void Open(IBootstrapHandler bootstrap) => Volatile.Write(ref _bootstrap, bootstrap);
@@ -136,7 +133,19 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
             return ProbeResponse.Create(describe(request.SenderName, request.PeerAddress), response.Version) with { Members = list };
         }
 
-        return known is not null || _members!.Admits(socket, request)
-            ? response with { Incarnation = Incarnation } : HandshakeRules.RefuseUnlisted(request, self);
+        if (known is null && !_members!.Admits(socket, request))
+        {
+            return HandshakeRules.RefuseUnlisted(request, self);
+        }
+
+        try
+        {
+            transport!.Admit(new NodeId(request.SenderId), new PeerProcess(request.Incarnation, request.PeerAddress), socket.Remote);
+            return response;
+        }
+        catch (HandshakeException e)
+        {
+            return HandshakeRules.Refuse(self, e.Refusal, e.Message);
+        }
     }
 }

@@ -49,6 +49,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             HandshakeResponse response = HandshakeFrames.ReadResponse(socket, setting.Limits.HandshakeTimeoutMs,
                 request.Channel == HandshakeChannel.Probe ? MemberCertificateCheck.MaxResponseBytes : HandshakeFrames.MaxRequestBytes);
             HandshakeRules.CheckResponse(response, request);
+            setting.Admit(peer.Id, new PeerProcess(response.Incarnation, address), socket.Remote);
             setting.Accepted(peer.Id, response);
             _lastError = null;
             return socket;

@@ -1,3 +1,5 @@
+using RaftStore.Node;
+
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>All connections with one other node, by channel and direction. Hold the <c>PeerTransport</c> lock to modify an instance.</summary>
@@ -24,10 +26,19 @@ internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection
     /// <summary>True if the other node has any connection to this node.</summary>
     public bool HasIncoming => Array.Exists(Incoming, socket => socket is not null);
 
+    public PeerContact Contact => HasIncoming ? PeerContact.Incoming : Outgoing[(int)PeerChannel.Control].IsConnected ? PeerContact.Outgoing : PeerContact.None;
+
     /// <summary>Allows one probe at a time, because a probe occupies a thread. Needs no lock.</summary>
     public bool TryBeginProbe() => Interlocked.Exchange(ref _isProbed, 1) == 0;
 
     public void EndProbe() => Volatile.Write(ref _isProbed, 0);
+
+    /// <summary>Ends all connections. They are reopened as usual. Needs no lock.</summary>
+    public void Reset()
+    {
+        Array.ForEach(Incoming, socket => socket?.Dispose());
+        Array.ForEach(Outgoing, connection => connection.Break());
+    }
 
     public void Close()
     {

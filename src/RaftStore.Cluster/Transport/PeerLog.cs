@@ -44,4 +44,9 @@ internal static partial class PeerLog
     [LoggerMessage(2011, LogLevel.Warning,
         "{Peer} (id {PeerId}) seems to be down: its connections ended, and it accepts no new one at {Address}. If it was the leader, a failover begins now")]
     public static partial void Down(ILogger log, string peer, NodeId peerId, string address);
+
+    [LoggerMessage(2012, LogLevel.Error,
+        "Two processes run as {Peer} (id {PeerId}): at {Address} and at {RefusedAddress}. The second is refused until it restarts. Stop the one whose data "
+        + "directory is a copy. To copy a cluster, restore a backup")]
+    public static partial void Duplicate(ILogger log, string peer, NodeId peerId, string address, string refusedAddress);
 }

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Security.Cryptography;
 using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Cluster.Transport;
@@ -71,4 +72,8 @@ internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certific
 }
 
 /// <summary>The state shared by all peer connections of a node.</summary>
-internal sealed record PeerNetwork(PeerLimits Limits, PeerSockets Sockets, ILogger Log);
+internal sealed record PeerNetwork(PeerLimits Limits, PeerSockets Sockets, ILogger Log)
+{
+    /// <inheritdoc cref="PeerIdentity.Incarnation"/>
+    public ulong Incarnation { get; } = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+}

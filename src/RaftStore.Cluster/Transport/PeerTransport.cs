@@ -52,11 +52,14 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         _sockets = sockets;
         _meter = sockets.Meter;
         _log = log;
+        Duplicates = new DuplicateGuard(FindProcess, peer => Links.GetValueOrDefault(peer)?.Reset(), TimeProvider.System, log);
         _clientAddresses = ImmutableSortedDictionary<NodeId, string>.Empty.Add(self.Id, self.ClientAddress);
         _lingerTimer = new Timer(_ => CloseLeft(), state: null, limits.LingerCheckMs, limits.LingerCheckMs);
     }
 
     public PeerIdentity Self { get; }
+
+    public DuplicateGuard Duplicates { get; }
 
     /// <summary>The members as of the last applied entry.</summary>
     public Configuration Members => _members();
@@ -76,7 +79,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     {
         lock (_gate)
         {
-            _setting = new OutgoingConnectionOptions(_limits, _sockets, events, LearnFrom, _log);
+            _setting = new OutgoingConnectionOptions(_limits, _sockets, events, Admit, LearnFrom, _log);
         }
 
         Follow(configuration);
@@ -137,6 +140,16 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 
         _meter.CountFramesDropped(1);
         return false;
+    }
+
+    /// <summary>Checks, at the end of a handshake, that no other process runs as this peer. May block; see <see cref="DuplicateGuard.Admit"/>.</summary>
+    /// <exception cref="HandshakeException">The process is refused.</exception>
+    public void Admit(NodeId peer, PeerProcess process, string remote)
+    {
+        if (Links.TryGetValue(peer, out PeerLink? link))
+        {
+            Duplicates.Admit(link.Peer, process, remote, link.Contact);
+        }
     }
 
     /// <summary>Reads frames from an accepted connection until it ends. Blocks, so it runs on the connection's own thread.</summary>
@@ -212,8 +225,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     {
         foreach (PeerLink link in Links.Values.Where(link => names.Contains(link.Peer.Name)))
         {
-            Array.ForEach(link.Incoming, socket => socket?.Dispose());
-            Array.ForEach(link.Outgoing, connection => connection.Break());
+            link.Reset();
         }
     }
 
@@ -294,6 +306,10 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         PeerLog.Down(_log, link.Peer.Name, link.Peer.Id, address);
     }
 
+    private PeerProcess? FindProcess(Member member, string address) =>
+        ProbeClient.TryAskMember(Self, member, address, _limits.ConnectTimeoutMs, _sockets) is { } response
+            ? new PeerProcess(response.Incarnation, response.PeerAddress) : null;
+
     /// <summary>Opens the channels to a node, or opens them again if its name has changed.</summary>
     private void Reach(Member peer, bool isNonMember)
     {
@@ -372,6 +388,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
                     Volatile.Write(ref _heardAddresses, _heardAddresses.Remove(link.Peer.Id));
                     Volatile.Write(ref _versions, _versions.Remove(link.Peer.Id));
                     _incarnations.Remove(link.Peer.Id);
+                    Duplicates.Forget(link.Peer.Id);
                 }
             }
         }

@@ -11,6 +11,9 @@ namespace RaftStore.Node.Handshakes;
 /// <param name="IsReadReplica">True for a read replica.</param>
 public sealed record PeerIdentity(ClusterId Cluster, NodeId Id, string Name, string ClientAddress, string PeerAddress, bool IsReadReplica = false)
 {
+    /// <inheritdoc cref="HandshakeResponse.Incarnation"/>
+    public ulong Incarnation { get; init; }
+
     /// <summary>True if this node keeps connections to the member. Read replicas do not connect to each other.</summary>
     public bool ConnectsTo(Member member) => member.Id != Id && !(IsReadReplica && member.IsReadReplica);
 }
@@ -46,6 +49,7 @@ public static class HandshakeRules
         TargetName = target.Name,
         Channel = ToHandshakeChannel(channel),
         IsReadReplica = self.IsReadReplica,
+        Incarnation = self.Incarnation,
         ClientAddress = self.ClientAddress,
         PeerAddress = self.PeerAddress,
     };
@@ -155,6 +159,10 @@ public static class HandshakeRules
         $"neither {self.Name} nor any member that it reaches lists {request.SenderName}. If that node really joined while {self.Name} was away, start one of "
         + $"the older members, or restart {self.Name} with --peer-trust and the name in that node's certificate");
 
+    /// <summary>Creates a refusal. The refusal reveals only this node's name, because the sender is not trusted.</summary>
+    public static HandshakeResponse Refuse(PeerIdentity self, HandshakeRefusal refusal, string reason)
+        => new() { Refusal = refusal, Reason = reason, Name = self.Name };
+
     private static HandshakeResponse RespondToMember(HandshakeRequest request, PeerIdentity self, Configuration members)
     {
         if (request.ClusterId != self.Cluster.Value)
@@ -199,11 +207,8 @@ public static class HandshakeRules
         NodeId = self.Id.Value,
         Name = self.Name,
         ClientAddress = self.ClientAddress,
+        Incarnation = self.Incarnation,
     };
-
-    /// <summary>Creates a refusal. The refusal reveals only this node's name, because the sender is not trusted.</summary>
-    private static HandshakeResponse Refuse(PeerIdentity self, HandshakeRefusal refusal, string reason)
-        => new() { Refusal = refusal, Reason = reason, Name = self.Name };
 
     private static HandshakeChannel ToHandshakeChannel(PeerChannel channel) => channel switch
     {

@@ -53,6 +53,10 @@ public sealed record HandshakeRequest
     /// <summary>True if the sender is a read replica.</summary>
     [ProtoMember(20)]
     public bool IsReadReplica { get; init; }
+
+    /// <summary>The sender's <see cref="HandshakeResponse.Incarnation"/>; 0 if the sender is an earlier build, or not a member yet.</summary>
+    [ProtoMember(21, DataFormat = DataFormat.FixedSize)]
+    public ulong Incarnation { get; init; }
 }
 
 /// <summary>What a connection is for.</summary>

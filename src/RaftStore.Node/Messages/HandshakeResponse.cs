@@ -121,13 +121,13 @@ public enum HandshakeRefusal
     /// <summary>The acceptor is not the node that the sender wants to reach.</summary>
     Target = 4,
 
-    /// <summary>The sender is not a member, or its name does not match its member id.</summary>
+    /// <summary>The sender is not a member, its name does not match its member id, or another process runs as that member.</summary>
     Sender = 5,
 
     /// <summary>The acceptor has not formed its cluster yet. Try again.</summary>
     Forming = 6,
 
-    /// <summary>The acceptor is too busy to accept the connection. Try again.</summary>
+    /// <summary>The acceptor cannot accept the connection yet. Try again.</summary>
     Busy = 7,
 
     /// <summary>The sender was removed from the cluster, by a committed entry.</summary>

@@ -83,6 +83,9 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <inheritdoc cref="NodeHost.DisconnectedPeers"/>
     public IEnumerable<Member> DisconnectedPeers => host.DisconnectedPeers;
 
+    /// <inheritdoc cref="NodeHost.DuplicatePeers"/>
+    public IReadOnlyList<DuplicateProcess> DuplicatePeers => host.DuplicatePeers;
+
     /// <inheritdoc cref="NodeHost.Clients"/>
     public ActiveClientCounter Clients => host.Clients;
 

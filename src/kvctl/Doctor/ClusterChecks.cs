@@ -45,7 +45,7 @@ internal static class ClusterChecks
             yield return Finding.Error("The cluster has no leader.", $"An election takes a few seconds, so run this again. {CheckPeerNetwork}");
         }
 
-        foreach (Finding finding in view.Rows.Select(row => Member(row, view, hasLeader)).OfType<Finding>().Concat(CutLinks(view)))
+        foreach (Finding finding in view.Rows.Select(row => Member(row, view, hasLeader)).OfType<Finding>().Concat(CutLinks(view)).Concat(Duplicates(view)))
         {
             yield return finding;
         }
@@ -220,6 +220,10 @@ internal static class ClusterChecks
 
         static bool Lacks(MemberRow one, MemberRow other) => one.Status?.DisconnectedPeers?.Contains(other.Name) == true;
     }
+
+    private static IEnumerable<Finding> Duplicates(ClusterView view) => view.Rows.SelectMany(row => row.Status?.DuplicatePeers ?? []).Distinct()
+        .Select(duplicate => Finding.Error($"Two processes run as {duplicate.Name}: at {duplicate.Address}, and at {duplicate.RefusedAddress} (refused).",
+            "Stop the one whose data directory is a copy. See 'A copy of a node runs' in docs/operations.md.", duplicate.Name));
 
     private static Finding? Member(MemberRow row, ClusterView view, bool hasLeader)
     {

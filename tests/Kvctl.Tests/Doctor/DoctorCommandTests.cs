@@ -19,6 +19,7 @@ public sealed class DoctorCommandTests : IDisposable
         ["error members: n2 is running, but has no contact"] = Second(status => status with { Leader = null }),
         ["warning members: n2 is 49999 entries behind"] = Second(status => status with { AppliedIndex = 1 }),
         ["warning members: The link between n2 and n3 is cut"] = Second(status => status with { DisconnectedPeers = ["n3"] }),
+        ["error members: Two processes run as n3: at a:1, and at b:1"] = Second(status => status with { DuplicatePeers = [new("n3", "a:1", "b:1")] }),
         ["warning members: n2 does not respond: a different node is at"] = Second(status => status with { ClusterId = "000000000000000d" }),
         ["warning members: A cluster of 2 voters survives 0"] = cluster => cluster.Listed = one => one.Id == "3" ? one with { Role = "learner" } : one,
         ["warning zones: The cluster has not recorded the --zone"] = Second(status => status with { Zone = "b" }),

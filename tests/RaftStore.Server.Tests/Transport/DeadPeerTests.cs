@@ -51,8 +51,10 @@ public sealed class DeadPeerTests : IDisposable
     {
         (PeerNodeHarness one, PeerNodeHarness two) = Connect(hasTls: false);
 
-        Start(2, hasTls: false).Dial();
+        PeerNodeHarness next = Start(2, hasTls: false);
+        two.Incarnation = next.Incarnation;
         two.Disconnect();
+        next.Dial();
 
         Eventually.True(() => one.CountEvents("down") == 1, "the new process is noticed");
     }

@@ -32,16 +32,13 @@ internal sealed class PeerNodeHarness : IDisposable
         PeerSockets sockets = new(Meter, certificates) { TrustedNames = trusted };
         Applied = members;
         Member me = members.Find(id)!;
-        PeerIdentity self = new(Cluster, id, me.Name, $"http://{me.Name}", me.PeerAddress);
+        PeerIdentity self = new(Cluster, id, me.Name, $"http://{me.Name}", me.PeerAddress) { Incarnation = Incarnation };
         NodeIdentity identity = new(Cluster, id, me.Name, BootstrapPhase.Formed, members);
         BootstrapClient formation = new(self, members, identity, _ => Assert.Fail("a formed node wrote its identity"), member => [member.PeerAddress],
             limits, sockets, NullLogger.Instance);
         _reception = new PeerAcceptor(self,
-            (_, _) => new PeerInfo { Name = me.Name, Stage = NodeStage.Formed, Incarnation = 7, Cluster = Cluster, Id = id, PeerAddress = me.PeerAddress },
-            limits, sockets, NullLogger.Instance)
-        {
-            Incarnation = (ulong)Random.Shared.NextInt64(1, long.MaxValue),
-        };
+            (_, _) => new() { Name = me.Name, Stage = NodeStage.Formed, Incarnation = Incarnation, Cluster = Cluster, Id = id, PeerAddress = me.PeerAddress },
+            limits, sockets, NullLogger.Instance);
         _reception.Open(formation);
         _listener = listen(_reception, sockets);
         Port = _listener.Port;
@@ -51,6 +48,9 @@ internal sealed class PeerNodeHarness : IDisposable
 
     /// <summary>The members as of the last applied entry.</summary>
     public Configuration Applied { get; set; }
+
+    /// <summary>The incarnation that a probe finds at this port.</summary>
+    public ulong Incarnation { get; set; } = (ulong)Random.Shared.NextInt64(1, long.MaxValue);
 
     /// <summary>Who reported that this node was removed.</summary>
     public ConcurrentQueue<string> Removals { get; } = new();
@@ -76,9 +76,10 @@ internal sealed class PeerNodeHarness : IDisposable
 
     /// <summary>Makes a node that listens; see <see cref="Dial"/>.</summary>
     public static PeerNodeHarness Listen(Configuration members, uint id, PeerLimits? limits = null, int port = 0, Func<Member, string>? addressOf = null,
-        TlsFiles? certificates = null, string[]? trusted = null) =>
+        TlsFiles? certificates = null, string[]? trusted = null, PeerLimits? listenerLimits = null) =>
         new(members, new NodeId(id), limits ?? Limits, addressOf ?? (member => member.PeerAddress),
-            (reception, sockets) => new PeerListener($"127.0.0.1:{port}", reception, Limits, sockets, NullLogger.Instance, failure => throw failure),
+            (reception, sockets) => new PeerListener($"127.0.0.1:{port}", reception, listenerLimits ?? Limits, sockets, NullLogger.Instance,
+                failure => throw failure),
             certificates, trusted ?? []);
 
     /// <summary>Members whose addresses are known only once they listen.</summary>

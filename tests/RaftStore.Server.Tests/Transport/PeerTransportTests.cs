@@ -243,6 +243,30 @@ public sealed class PeerTransportTests
         Eventually.True(() => Volatile.Read(ref connected) == 3, "the second address is tried");
     }
 
+    // Defect: the newest connection won, so clones of the machines split the cluster.
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Connection_WithACopyOfARunningMember_IsRefused(bool copyDials)
+    {
+        const string Nowhere = "127.0.0.1:1";
+        PeerLimits limits = PeerNodeHarness.Limits with { ConnectTimeoutMs = 60_000, HandshakeTimeoutMs = 60_000, AcceptTimeoutMs = 60_000 };
+        using PeerNodeHarness original = PeerNodeHarness.Listen(PeerNodeHarness.Members(2), id: 2, listenerLimits: limits);
+        Configuration members = PeerNodeHarness.Members(2).Map(member => member.Id == Two ? member with { PeerAddress = AddressOf(original) } : member);
+        int port = Ports.Next();
+        using PeerNodeHarness copy = PeerNodeHarness.Listen(PeerNodeHarness.Members(2), id: 2, limits,
+            addressOf: _ => copyDials ? $"127.0.0.1:{port}" : Nowhere);
+        using PeerNodeHarness one = PeerNodeHarness.Listen(members, id: 1, limits, port, _ => copyDials ? Nowhere : AddressOf(copy));
+        one.Dial();
+        copy.Dial();
+
+        Eventually.True(() => one.Transport.Duplicates.Recent.Contains(new("n2", AddressOf(original), copyDials ? Nowhere : AddressOf(copy))), "it is refused");
+        Assert.Empty(one.Events);
+        Assert.False(one.Transport.HasConnectionFrom(Two));
+
+        static string AddressOf(PeerNodeHarness node) => $"127.0.0.1:{node.Port}";
+    }
+
     [Fact]
     public void Send_UnknownPeer_IsDroppedAndCounted()
     {

@@ -160,6 +160,8 @@ internal sealed class ClusterEndpoints(
             Certificates = [.. host.Certificates.Select(files => new CertificateInfo(files.Purpose, files.Current.NotAfter, files.Current.CaNotAfter))],
             Memory = new(memory.ResidentBytes, memory.LimitBytes, showsTotals ? memory.Parts.ToDictionary() : null, host.Budget.QuotaBytes),
             DisconnectedPeers = host.DisconnectedPeers.Select(member => member.Name).ToArray() is { Length: > 0 } names ? names : null,
+            DuplicatePeers = host.DuplicatePeers is { Count: > 0 } all
+                ? [.. all.Select(one => new DuplicatePeer(one.Name, one.Address, one.RefusedAddress))] : null,
             BackupsFailing = backups?.Error is null ? null : true,
             Queued = showsTotals && QueuedClients() is { Length: > 0 } queued ? queued : null,
             DiskStuck = status.IsDiskStuck ? true : null,
