@@ -181,6 +181,11 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <inheritdoc cref="RunningNode.IsNewReadReplica"/>
     public bool IsNewReadReplica => Running is { IsNewReadReplica: true };
 
+    /// <summary>True if this node has found no leader within an election timeout. A voter then campaigns. A read replica never does, so its time since the
+    /// start counts. A new read replica is left out, because it does not have the cluster's state yet.</summary>
+    public bool IsCutOff => Running is { Replica.Status: var status } running && (status.Role is RaftRole.PreCandidate or RaftRole.Candidate
+        || (IsReadReplica && !running.IsNewReadReplica && status.Leader.IsNone && Clock.NowMs - running.StartedMs >= _settings.MinElectionTimeoutMs));
+
     /// <summary>True if this read replica is stopping because it was removed while disconnected. The read replica can rejoin if a new <c>NodeHost</c> is
     /// started on the same data directory.</summary>
     public bool WantsToRejoin { get; private set; }

@@ -33,6 +33,7 @@ internal sealed class RunningNode : IDisposable
     {
         Identity = identity;
         Replica = replica;
+        StartedMs = dependencies.Clock.NowMs;
         Transport = transport;
         _runtime = runtime;
         _log = log;
@@ -46,6 +47,9 @@ internal sealed class RunningNode : IDisposable
     public NodeIdentity Identity { get; }
 
     public Replica Replica { get; }
+
+    /// <summary>When the node had loaded its data, on the node's clock.</summary>
+    public long StartedMs { get; }
 
     public ClusterTimeline Timeline => _statusLogger.Timeline;
 

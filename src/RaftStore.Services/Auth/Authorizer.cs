@@ -1,4 +1,3 @@
-using RaftStore.Raft;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Auth;
@@ -71,5 +70,5 @@ internal sealed class Authorizer(NodeHost host)
     public static Problem LoginEnded()
         => new(ProblemType.Unauthenticated, "The token is unknown or has expired. Log in again, or ask for a new one.") { IsTokenInvalid = true };
 
-    private bool IsAloneWithoutAccounts() => host.Replica?.Status.Role is RaftRole.PreCandidate or RaftRole.Candidate && Rules?.Accounts.Any() == false;
+    private bool IsAloneWithoutAccounts() => host.IsCutOff && Rules?.Accounts.Any() == false;
 }

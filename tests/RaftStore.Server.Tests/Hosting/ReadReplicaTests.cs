@@ -2,6 +2,8 @@ using System.Net;
 using System.Net.Http.Json;
 using System.Text;
 using System.Text.Json.Nodes;
+using Microsoft.Extensions.DependencyInjection;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Storage.Files;
 
@@ -107,6 +109,30 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         await Voter.StopAsync();
         DataDirectoryException refused = await Assert.ThrowsAsync<DataDirectoryException>(() => StartAsync("n1", _voterDisk));
         Assert.Contains("did not join as a read replica", refused.Message, StringComparison.Ordinal);
+    }
+
+    // Defect: a node noticed that it was alone only by its campaign, and a replica never campaigns.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task ReadReplica_RestartedWithoutALeader_ServesStaleReadsUnlessThereAreAccounts(bool hasAccount)
+    {
+        await StartVoterAsync();
+        Assert.Equal(HttpStatusCode.OK, (await PostAsync(Voter, "/v3/kv/put", """{"key":"aw==","value":"dg=="}""")).Status);
+        if (hasAccount)
+        {
+            Assert.Equal(HttpStatusCode.OK, (await PostAsync(Voter, "/v3/auth/user/add", """{"name":"u","options":{"no_password":true}}""")).Status);
+        }
+
+        MemoryFileSystem disk = new();
+        await (await ReadyAsync(await StartAsync("r", disk))).StopAsync();
+        await Voter.StopAsync();
+
+        RaftStoreServer alone = await StartAsync("r", disk);
+
+        await Eventually.HoldsAsync("it finds no leader", () => Task.FromResult(alone.Services.GetRequiredService<NodeHost>().IsCutOff));
+        using HttpResponseMessage read = await _client.GetAsync(new Uri(alone.ClientUrls[0], "/v1/kv/k?consistency=stale"));
+        Assert.Equal(hasAccount ? HttpStatusCode.ServiceUnavailable : HttpStatusCode.OK, read.StatusCode);
     }
 
     private static async Task<RaftStoreServer> ReadyAsync(RaftStoreServer server)
