@@ -1,5 +1,6 @@
 using RaftStore.Cluster.Bootstrap;
 using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Transport;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
 
@@ -7,7 +8,8 @@ namespace RaftStore.Cluster.Hosting;
 
 /// <summary>Updates this node's addresses in the configuration if they have changed, so that a node can restart on another machine or port without manual
 /// steps. The addresses are published only once after startup, so that an operator can change them later.</summary>
-internal sealed class AddressPublisher(Replica replica, NodeClock clock, PeerIdentity self, ILogger log)
+/// <param name="probe">Probes a peer address, with a timeout in milliseconds.</param>
+internal sealed class AddressPublisher(Replica replica, NodeClock clock, PeerIdentity self, Func<string, int, Task<PeerProbeResult>> probe, ILogger log)
 {
     /// <summary>Time for this node to apply an update that may have succeeded, in milliseconds.</summary>
     private const int ApplyMs = 250;
@@ -66,6 +68,10 @@ internal sealed class AddressPublisher(Replica replica, NodeClock clock, PeerIde
             }
 
             AdminOutcome outcome = await replica.ChangeMembershipAsync(change, clock.NowMs + AttemptMs);
+            if (outcome.Result == AdminResult.NameOrAddressTaken && await TryReleaseOldAddressAsync(change))
+            {
+                continue;
+            }
 
             // Each result below means that the address update may have been applied. The next loop iteration checks the configuration to find out.
             bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.Unchanged or AdminResult.Unknown or AdminResult.TimedOut
@@ -78,6 +84,17 @@ internal sealed class AddressPublisher(Replica replica, NodeClock clock, PeerIde
 
             await Task.Delay(mayBeDone ? ApplyMs : RetryMs);
         }
+    }
+
+    /// <summary>Members that have swapped addresses would wait for each other forever, because no two entries may have the same address. So this node first
+    /// lists its new address with a zero before the port. That text is free, leads to this node, and releases the old address.</summary>
+    /// <returns>True if the member list has changed. False also if this node does not respond at the address, which then really is another member's.</returns>
+    private async Task<bool> TryReleaseOldAddressAsync(MemberUpdate change)
+    {
+        string padded = self.PeerAddress.Insert(self.PeerAddress.LastIndexOf(':') + 1, "0");
+        return replica.Status.Configuration.Find(self.Id)?.PeerAddress != padded
+            && (await probe(self.PeerAddress, AttemptMs)).Node?.Incarnation == self.Incarnation
+            && (await replica.ChangeMembershipAsync(change with { PeerAddress = padded }, clock.NowMs + AttemptMs)).Result == AdminResult.Done;
     }
 
     // Only a node that has caught up may conclude that its addresses are right: an entry that it has not applied yet may change them.

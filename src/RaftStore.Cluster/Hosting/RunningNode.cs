@@ -39,7 +39,8 @@ internal sealed class RunningNode : IDisposable
         _log = log;
         _statusLogger = new StatusLogger(replica, transport.NameOf, settings, dependencies.Log, onRemoved);
         _memory = new MemoryMonitor(replica, dependencies.Budget, dependencies.Tuning, dependencies.Log);
-        _addresses = new AddressPublisher(replica, dependencies.Clock, transport.Self, dependencies.Log);
+        _addresses = new AddressPublisher(replica, dependencies.Clock, transport.Self,
+            (address, timeoutMs) => PeerProbeResult.AskAsync(transport.Self, address, timeoutMs, dependencies.Network.Sockets), dependencies.Log);
         _faults = dependencies.Faults;
         _directory = settings.DataPath;
     }

@@ -79,6 +79,30 @@ public sealed class NodeHostTests
         Assert.Equal("4", await cluster.GetAsync("n1", "after"));
     }
 
+    // Defect: each waited until another had released its address.
+    [Fact]
+    public async Task ThreeHosts_RestartedAtEachOthersAddresses_AreListedThere()
+    {
+        await using HostCluster cluster = new(nodes: 3);
+        await cluster.StartAllAsync();
+        cluster.AwaitLeader();
+        InitialMember[] moved = [new("n1", cluster.PeerAddressOf("n2")), new("n2", cluster.PeerAddressOf("n3")), new("n3", cluster.PeerAddressOf("n1"))];
+        foreach (string name in cluster.Names)
+        {
+            await cluster.StopAsync(name);
+        }
+
+        foreach (InitialMember member in moved)
+        {
+            await cluster.StartAsync(
+                cluster.SettingsOf(member.Name) with { PeerListen = member.PeerAddress, PeerAdvertise = member.PeerAddress, InitialMembers = [.. moved] });
+        }
+
+        await Eventually.HoldsAsync("the list has the new addresses", () => Task.FromResult(
+            cluster["n1"].Members!.Voters.Select(member => member.PeerAddress).SequenceEqual(moved.Select(member => member.PeerAddress))));
+        Assert.All(cluster.Names, name => Assert.Empty(cluster[name].DuplicatePeers));
+    }
+
     [Fact]
     public async Task InitialMember_Alone_NamesTheMissingMembers()
     {
