@@ -49,6 +49,32 @@ public sealed class RecoverTests
             StringComparison.Ordinal);
     }
 
+    // Defect: they waited for kvctl member add.
+    [Fact]
+    public async Task EmptyNodes_WithTheOriginalList_JoinTheRecoveredCluster()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
+        await cluster.PutAsync(cluster.Nodes[0], "k", "kept");
+        foreach (TestNode node in cluster.Nodes)
+        {
+            await node.StopAsync();
+        }
+
+        Directory.Delete(cluster.Nodes[1].DataPath, recursive: true);
+        Directory.Delete(cluster.Nodes[2].DataPath, recursive: true);
+        Assert.Equal((0, true), await RunAsync("Done. Cluster ", "--data", cluster.Nodes[0].DataPath));
+
+        foreach (TestNode node in cluster.Nodes)
+        {
+            node.Start();
+        }
+
+        foreach (TestNode node in cluster.Nodes)
+        {
+            Assert.Equal("kept", (await cluster.GetAsync(node, "k")).Value);
+        }
+    }
+
     [Fact]
     public async Task Arguments_Wrong_ExitWith2Or3()
     {

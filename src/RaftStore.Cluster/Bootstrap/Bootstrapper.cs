@@ -151,10 +151,15 @@ internal sealed class Bootstrapper : IDisposable
 
     private PeerInfo RespondToProbe(string asker, string address) => _state.RespondToProbe(asker, address, Environment.TickCount64) with
     {
-        ExpectsSender = Volatile.Read(ref _transport)?.Members.Learners.Any(learner => learner.Name == asker || learner.Name == address) == true,
+        ExpectsSender = Volatile.Read(ref _transport) is { } transport && Expects(transport.Members, asker, address),
     };
 
-    /// <summary>Waits until an operator adds this node to the cluster that the other initial members have formed, for example after a restore. Then joins that
+    /// <summary>A cluster expects the learners that an operator has added. A cluster that began with this node alone, as a restored one does, also expects the
+    /// other nodes of the original <c>--cluster</c>. It cannot know their names, so it expects every node whose name and address are free.</summary>
+    private bool Expects(Configuration members, string name, string address) => members.Learners.Any(learner => learner.Name == name || learner.Name == address)
+        || (_identity is { InitialMembers.Members.Length: 1 } && !members.Members.Any(member => member.Name == name || member.PeerAddress == address));
+
+    /// <summary>Waits until a cluster that another initial member has formed expects this node, for example after a restore. Then joins that
     /// cluster. The wait ends as soon as the data directory has an identity.</summary>
     private async Task WaitToBeAddedAsync()
     {
@@ -164,7 +169,7 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    /// <summary>Joins the running cluster if the other initial members have formed it and added this node as a learner. This method lets a node that uses
+    /// <summary>Joins the running cluster if the other initial members have formed it, and it expects this node. This method lets a node that uses
     /// <c>--cluster</c> rejoin after losing its disk.</summary>
     /// <returns>True if this node is joining the cluster.</returns>
     private async Task<bool> JoinIfExpectedAsync()

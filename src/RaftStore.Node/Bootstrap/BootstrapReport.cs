@@ -25,7 +25,7 @@ internal static class BootstrapReport
             if (status.IsFormed)
             {
                 return $"{other.Member.Name} belongs to the formed cluster {status.Cluster}, which has no member named {name}:"
-                    + " correct this node's --cluster, or, after a restore, add it there with kvctl member add";
+                    + " correct this node's --cluster, or add it there with kvctl member add. A restored cluster adds it by itself";
             }
 
             if (InitialCluster.DescribeDifference(initialMembers, status.InitialMembers, name, other.Member.Name) is { } difference)

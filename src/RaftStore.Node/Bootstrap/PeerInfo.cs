@@ -43,7 +43,8 @@ public sealed record PeerInfo
     /// even though the node does not listen on it.</summary>
     public IReadOnlyList<string> UnboundAddresses { get; init; } = [];
 
-    /// <summary>True if an operator has already added the probe's sender to this node's cluster, as a new or replacement learner.</summary>
+    /// <summary>True if the probe's sender should join this node's cluster: an operator has added it as a learner, or the cluster was restored
+    /// without it.</summary>
     public bool ExpectsSender { get; init; }
 
     /// <summary>The newest rules version that the node supports.</summary>

@@ -74,10 +74,7 @@ internal sealed class Store(string pki, bool isEtcd) : IDisposable
         await StartAsync(0);
         foreach (int node in Nodes[1..])
         {
-            Task starting = StartAsync(node);
-            await Eventually.HoldsAsync($"n{node} is added",
-                async () => (await Programs.TryRunAsync(KvctlCommand("member", "add", $"n{node}", "--peer", Peer(node)))).Code == 0, () => Logs);
-            await starting;
+            await StartAsync(node);
             using NodeClient probe = new($"http://127.0.0.1:{_ports[node].Probes}");
             await Eventually.HoldsAsync($"n{node} has a vote",
                 async () => (await probe.SendJsonAsync(HttpMethod.Get, "/readyz/non_learner", null)).Status == 200, () => Logs);
