@@ -65,7 +65,7 @@ internal sealed class WatchStream : IDisposable
     public required FairQueuing Fairness { private get; init; }
 
     /// <summary>The permit for the memory of the watch itself. It is released with the stream.</summary>
-    public required IDisposable IdlePermit { private get; init; }
+    public required MemoryLimiter.Permit IdlePermit { private get; init; }
 
     /// <summary>The watch's key range and filters.</summary>
     public WatchQuery Query => _group.Query;

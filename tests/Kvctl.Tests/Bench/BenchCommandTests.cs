@@ -199,7 +199,7 @@ public sealed class BenchCommandTests
     {
         using var server = new ScriptedServer(_ => Reply.Empty(500)) { Cluster = Led };
 
-        Shell.Ran ran = await Shell.RunAsync(server, "bench", "get", "--keys", "3", "--clients", "1");
+        Shell.Ran ran = await Shell.RunAsync(server, "bench", "get", "--keys", "3", "--clients", "1", "--timeout", "10s");
 
         Assert.Equal(4, ran.Code);
         Assert.Contains("could not be written", ran.Error, StringComparison.Ordinal);

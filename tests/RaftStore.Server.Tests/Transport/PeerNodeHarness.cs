@@ -6,7 +6,6 @@ using RaftStore.Cluster.Bootstrap;
 using RaftStore.Cluster.Tls;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node;
-using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
