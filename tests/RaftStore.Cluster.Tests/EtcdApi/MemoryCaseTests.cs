@@ -162,7 +162,9 @@ public sealed class MemoryCaseTests : IDisposable
     public async Task Transaction_OverLargeRangesThroughAFollower_IsStreamedAndTheLeaderStays()
     {
         const int Keys = 100_000;
-        await StartAsync(3);
+
+        // The first transaction visits four million keys, which the default limit refuses.
+        await StartAsync(3, "--request-cost-limit", "5000000");
         TestNode follower = (await _cluster.FollowersAsync())[0];
         EtcdCaller etcd = Connect(follower);
         long before = await etcd.PutAsync("a", "v");
