@@ -53,7 +53,8 @@ public sealed class LaggingFollowerTests
     [Fact]
     public async Task Follower_BehindASlowLink_GetsEverythingOnce()
     {
-        using var cluster = new TestCluster(Launchers.Any, 3);
+        // After an election or a reconnect, resending is right. A busy machine must not cause either.
+        using var cluster = new TestCluster(Launchers.Any, 3, TestCluster.LongTimeouts);
         TestNode follower = cluster.Nodes[2];
         using SlowLink link = new(follower.PeerPort, bytesPerSecond: 1_250_000);
         follower.PeerAdvertise = link.Address;
@@ -72,25 +73,18 @@ public sealed class LaggingFollowerTests
             leader = await cluster.LeaderAsync(otherThan: follower);
         }
 
-        // A machine that stalls causes an election or a reconnect, after which resending is right. So one of three rounds is enough.
+        long sentBefore = link.Bytes;
         const int values = 8;
         string filling = new('x', 1_000_000);
-        (long sent, double maxSent) = (long.MaxValue, 1.3 * values * filling.Length);
-        for (int round = 0; round < 3 && sent > maxSent; round++)
+        for (int i = 0; i < values; i++)
         {
-            long sentBefore = link.Bytes;
-            for (int i = 0; i < values; i++)
-            {
-                await cluster.PutAsync(leader, $"k{i}", filling);
-            }
-
-            string last = $"last{round}";
-            await cluster.PutAsync(leader, last, "here");
-            await cluster.HoldsAsync($"{follower.Name} has the last write", async () => (await follower.Http.GetAsync(last, "stale")).Value == "here");
-            sent = link.Bytes - sentBefore;
+            await cluster.PutAsync(leader, $"k{i}", filling);
         }
 
-        Assert.InRange(sent, values * filling.Length, maxSent);
+        await cluster.PutAsync(leader, "last", "here");
+        await cluster.HoldsAsync($"{follower.Name} has the last write", async () => (await follower.Http.GetAsync("last", "stale")).Value == "here");
+
+        Assert.InRange(link.Bytes - sentBefore, values * filling.Length, 1.3 * values * filling.Length);
     }
 
     [Fact]

@@ -278,15 +278,16 @@ public sealed class DataCommandTests
 
     // Defect: with two of three nodes down, the only advice was to try again.
     [Fact]
-    public async Task Put_NoMajority_PointsToStatus()
+    public Task Put_NoMajority_PointsToStatus() => ShortRuns.RepeatAsync(async time =>
     {
         const string Detail = "There is no leader: an election is under way, or a majority of the nodes cannot be reached. Try again.";
         using var server = new ScriptedServer(_ => Reply.Json(503, $$"""{"detail":"{{Detail}}","outcome":"not-applied"}"""));
 
-        Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "v", "--timeout", "1s");
+        Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "v", "--timeout", ShortRuns.Text(time * 5));
 
-        Assert.Contains("cannot be reached (see kvctl status). Try again.", ran.Error, StringComparison.Ordinal);
-    }
+        // On a busy machine, the time may end before the response arrives.
+        return ran.Error.Contains("cannot be reached (see kvctl status). Try again.", StringComparison.Ordinal);
+    });
 
     [Fact]
     public async Task Compact_Twice_ExitsWith0()
