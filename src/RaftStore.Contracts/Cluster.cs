@@ -44,6 +44,7 @@ public sealed record ZoneStatus(string Name, int Voters, bool SurvivesLoss, bool
 /// <param name="Zone">The member's <c>--zone</c>; absent if it has none.</param>
 /// <param name="LeaderPriority">The member's <c>--leader-priority</c>; absent if it is 0.</param>
 /// <param name="ReadReplica">True for a learner that serves clients and never votes (<c>--read-replica</c>); otherwise absent.</param>
+/// <param name="Stalled">True if the member responds and lacks entries, but has made no progress for seconds; otherwise absent.</param>
 public sealed record ClusterMember(
     string Id,
     string Name,
@@ -64,7 +65,8 @@ public sealed record ClusterMember(
     string? Version = null,
     string? Zone = null,
     int? LeaderPriority = null,
-    bool? ReadReplica = null);
+    bool? ReadReplica = null,
+    bool? Stalled = null);
 
 /// <summary>The progress of a snapshot that is sent to a member.</summary>
 /// <param name="HeldBytes">Bytes that the member has received.</param>

@@ -59,6 +59,9 @@ public sealed record NodeStatus(
     /// <summary>True if a write to the Raft log has been stuck for longer than the maximum election timeout; otherwise absent.</summary>
     public bool? DiskStuck { get; init; }
 
+    /// <summary>True if the leader's entries have waited for seconds, and none was committed; otherwise absent.</summary>
+    public bool? CommitStalled { get; init; }
+
     /// <summary>The node's <c>--zone</c>; absent if it has none. For the zone in the cluster's configuration, see <see cref="ClusterMember.Zone"/>.</summary>
     public string? Zone { get; init; }
 

@@ -14,6 +14,9 @@ public sealed record ClusterMemberView(
     /// <summary>Whether the member has free disk space and memory, according to its last report.</summary>
     public Capacity Capacity { get; init; } = Capacity.Enough;
 
+    /// <inheritdoc cref="MemberProgress.IsStalled"/>
+    public bool IsStalled { get; init; }
+
     /// <summary>During a change of voters: true if the member is only among the new voters.</summary>
     public bool IsIncoming { get; init; }
 

@@ -58,6 +58,9 @@ public sealed record NodeStatus
     /// counts only completed writes.</summary>
     public bool IsDiskStuck { get; init; }
 
+    /// <inheritdoc cref="RaftNode.IsCommitStalled"/>
+    public bool IsCommitStalled { get; init; }
+
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
     public DivergenceReport? Divergence { get; init; }
 

@@ -14,6 +14,9 @@ public readonly record struct MemberProgress(NodeId Id, long MatchIndex, Progres
 
     /// <summary>True if replication to this read replica is suspended, because the replica does not respond or is short of memory or disk space.</summary>
     public bool IsSuspended { get; init; }
+
+    /// <summary>True if the member responds and lacks entries, but has made no progress for seconds.</summary>
+    public bool IsStalled { get; init; }
 }
 
 /// <summary>How a leader sends entries to a follower.</summary>

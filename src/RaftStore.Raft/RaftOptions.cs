@@ -48,6 +48,10 @@ public sealed class RaftOptions
     /// <summary>Maximum number of ReadIndex requests waiting for confirmation. Any number of client reads can share one request.</summary>
     public int MaxPendingReads { get; init; } = 4096;
 
+    /// <summary>Replication counts as stalled if it makes no progress for this many milliseconds. A leader that is silent, or whose disk is stuck, has been
+    /// replaced by then. Short election timeouts do not shorten this timeout, because disks and large entries get no faster.</summary>
+    internal long StallTimeoutMs => Math.Max(5000, 2L * MaxElectionTimeoutMs);
+
     internal void Validate()
     {
         if (Id.IsNone)

@@ -29,4 +29,7 @@ public enum StepDownReason
 
     /// <summary>A voter with a higher priority has been healthy for a while.</summary>
     Priority,
+
+    /// <summary>The leader's entries reach no majority, although its heartbeats do.</summary>
+    Stalled,
 }

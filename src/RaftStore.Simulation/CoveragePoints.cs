@@ -116,6 +116,8 @@ public static class CoveragePoints
         "conflict truncated",
         "connection half-open",
         "connection replaced",
+        "connection stalled behind a large frame",
+        "leader whose entries reached no majority gave way",
         "fence refused a write",
         "late repetition refused by its session",
         "forwarded write missing from the log and retried",

@@ -27,6 +27,7 @@ internal sealed class SimulationRun : SimulatedWorld
     private readonly DiskFault _disks;
     private readonly MessageFault _messageFault;
     private readonly SlowLeaderFault _slowLeader;
+    private readonly LargeFrameFault _largeFrames;
     private readonly DiskDamageInvariants _damage;
     private readonly StaleDiskInvariants _olderCopies;
 
@@ -46,6 +47,7 @@ internal sealed class SimulationRun : SimulatedWorld
         _disks = new DiskFault(this, _membership, _invariants);
         _messageFault = new MessageFault(this);
         _slowLeader = new SlowLeaderFault(this);
+        _largeFrames = new LargeFrameFault(this);
         _damage = new DiskDamageInvariants(this);
         _olderCopies = new StaleDiskInvariants(this);
         Network.Sent = _invariants.FrameSent;
@@ -86,6 +88,7 @@ internal sealed class SimulationRun : SimulatedWorld
         _disks.Start();
         _damage.Start();
         _slowLeader.Start();
+        _largeFrames.Start();
         _messageFault.Start();
         new ZoneFault(this).Start();
     }
@@ -104,7 +107,9 @@ internal sealed class SimulationRun : SimulatedWorld
         RunUntilConverged();
         _workload.CheckHistory();
         CheckConverged();
-        _slowLeader.CheckPolicy(_invariants.CommittedConfiguration.Configuration, RunUntil);
+        ConvergedCluster converged = new(this, _invariants, RunUntil);
+        _slowLeader.CheckPolicy(converged);
+        _largeFrames.Check(converged);
         RunUntilConverged();
         CheckConverged();
         _invariants.Model.CheckResponses();

@@ -46,6 +46,11 @@ internal static partial class NodeLog
         + "applied index {AppliedIndex}). Check this node's network, or set --leader-priority if it should lead despite its distance")]
     public static partial void SlowLinks(ILogger log, long roundTripMs, string target, long targetRoundTripMs, long term, long appliedIndex);
 
+    [LoggerMessage(2351, LogLevel.Warning,
+        "This leader's entries have waited for seconds, and none was committed (commit index {CommitIndex}, term {Term}). Check the voters' disks, and "
+        + "whether the network drops large packets, as a wrong MTU does")]
+    public static partial void CommitStalled(ILogger log, long commitIndex, long term);
+
     [LoggerMessage(2301, LogLevel.Information, "{Leader} leads in term {Term} (applied index {AppliedIndex})")]
     public static partial void LeaderChanged(ILogger log, string leader, long term, long appliedIndex);
 

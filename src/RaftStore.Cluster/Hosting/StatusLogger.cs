@@ -105,6 +105,12 @@ internal sealed class StatusLogger
             NodeLog.SlowLinks(_log, slow.RoundTripMs, target, slow.TargetRoundTripMs, now.Term, now.AppliedIndex);
         }
 
+        if (before is { Role: RaftRole.Leader, IsCommitStalled: false }
+            && (now.Role == RaftRole.Leader ? now.IsCommitStalled : now.StepDownReason == StepDownReason.Stalled))
+        {
+            NodeLog.CommitStalled(_log, now.CommitIndex, now.Term);
+        }
+
         if (before.Role == RaftRole.Leader && now.Role != RaftRole.Leader)
         {
             NodeLog.SteppedDown(_log, TextOf(now.StepDownReason), now.Term, now.AppliedIndex);
@@ -164,6 +170,7 @@ internal sealed class StatusLogger
         StepDownReason.StateCorrupt => "its state is wrong",
         StepDownReason.SlowLinks => "its links to the other voters are slow, and another voter reaches a quorum much faster",
         StepDownReason.Priority => "a member with a higher --leader-priority is healthy",
+        StepDownReason.Stalled => "its entries reached no majority, although its heartbeats did",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
     };
 

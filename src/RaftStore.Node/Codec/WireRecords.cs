@@ -38,6 +38,7 @@ internal static class WireRecords
         IsIncoming = member.IsIncoming,
         IsOutgoing = member.IsOutgoing,
         IsCaughtUp = member.IsCaughtUp,
+        IsStalled = member.IsStalled,
         SnapshotHeldBytes = member.Snapshot?.HeldBytes ?? 0,
         SnapshotBytes = member.Snapshot?.LengthBytes ?? 0,
         LacksLogSpace = !member.Capacity.InLog,
@@ -78,6 +79,7 @@ internal static class WireRecords
             {
                 IsIncoming = record.IsIncoming,
                 IsOutgoing = record.IsOutgoing,
+                IsStalled = record.IsStalled,
                 Snapshot = record.SnapshotBytes > 0 ? new SnapshotTransfer(record.SnapshotHeldBytes, record.SnapshotBytes) : null,
                 Capacity = new Capacity(!record.LacksLogSpace, !record.LacksMemory),
             });

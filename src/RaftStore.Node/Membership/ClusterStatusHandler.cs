@@ -79,6 +79,7 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
                 {
                     Snapshot = context.SnapshotTransfers.TryGetValue(member.Id, out SnapshotTransfer transfer) ? transfer : null,
                     Capacity = known.Capacity,
+                    IsStalled = known.IsStalled,
                 };
             }
         }

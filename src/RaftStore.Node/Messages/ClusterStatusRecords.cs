@@ -99,6 +99,10 @@ public sealed record MemberStatusRecord
     /// <inheritdoc cref="ClusterMemberView.IsOutgoing"/>
     [ProtoMember(15)]
     public bool IsOutgoing { get; init; }
+
+    /// <inheritdoc cref="ClusterMemberView.IsStalled"/>
+    [ProtoMember(16)]
+    public bool IsStalled { get; init; }
 }
 
 /// <summary>A <see cref="Raft.Membership.Member"/>.</summary>

@@ -45,7 +45,7 @@ internal sealed class StatusPublisher
         bool hasSameState = old.AppliedIndex == core.AppliedIndex && old.Term == core.Term && old.Role == core.Role && old.Leader == VisibleLeader()
             && old.SnapshotIndex == _snapshots.LatestIndex && old.HasLogSpace == _log.HasSpace && old.DiskShortage == _log.Shortage
             && (old.FreshAsOfMs < 0) == (freshAsOfMs < 0) && old.IsChangingLeader == IsChangingLeader()
-            && old.IsDiskStuck == core.IsDiskStuck
+            && old.IsDiskStuck == core.IsDiskStuck && old.IsCommitStalled == core.IsCommitStalled
             && ReferenceEquals(old.LastTransfer, core.LastTransfer) && ReferenceEquals(old.Configuration, core.Configuration)
             && ReferenceEquals(old.AppliedConfiguration, core.AppliedConfiguration)
             && ReferenceEquals(old.Divergence, _context.Divergence)
@@ -90,6 +90,7 @@ internal sealed class StatusPublisher
             FreshAsOfMs = FreshAsOfMs(),
             SyncLatency = _log.SyncLatencyWindow.Summarize(_context.NowMs),
             IsDiskStuck = core.IsDiskStuck,
+            IsCommitStalled = core.IsCommitStalled,
             UnappliedBytes = core.UnappliedBytes,
             LogMemoryBytes = core.LogMemoryBytes,
             StepDownReason = core.StepDownReason,

@@ -69,6 +69,9 @@ public sealed partial class RaftNode
     /// <summary>True if writes are pending, and the disk has completed none of them for the maximum election timeout.</summary>
     public bool IsDiskStuck => _state.IsDiskStuck;
 
+    /// <summary>True if the leader's entries have waited for seconds, and none was committed. Followers learn this from the leader.</summary>
+    public bool IsCommitStalled => _role.IsCommitStalled;
+
     /// <summary>The last entry of the log.</summary>
     public EntryId LastEntry => _state.Log.Last;
 

@@ -59,6 +59,13 @@ public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCom
     /// <summary>A heartbeat that only announces the leader's commit index.</summary>
     public static Heartbeat OfCommit(NodeId from, NodeId to, long term, long commitIndex)
         => new(from, to, term, LeaderCommit: 0, ReadRound: 0, EchoedStampMs: -1, QuorumAgeMs: 0, commitIndex);
+
+    /// <summary>A heartbeat that announces that the leader's commit index is stalled. The mark is in a field that earlier builds ignore in such a
+    /// heartbeat.</summary>
+    public static Heartbeat OfStall(NodeId from, NodeId to, long term, long commitIndex) => OfCommit(from, to, term, commitIndex) with { QuorumAgeMs = 1 };
+
+    /// <summary>True for a heartbeat made by <see cref="OfStall"/>.</summary>
+    public bool AnnouncesStall => ReadRound == 0 && QuorumAgeMs == 1;
 }
 
 /// <summary>The response to <see cref="Heartbeat"/>.</summary>

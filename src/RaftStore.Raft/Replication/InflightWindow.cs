@@ -16,6 +16,9 @@ internal sealed class InflightWindow(RaftOptions options)
     /// <summary>Unacknowledged messages.</summary>
     public int Count => _unacknowledged.Count;
 
+    /// <summary>The size of the oldest unacknowledged message in bytes; 0 if there is none.</summary>
+    public long OldestBytes => _unacknowledged.TryPeek(out (long LastIndex, long Bytes) oldest) ? oldest.Bytes : 0;
+
     /// <summary>The number of messages that may not have reached the follower yet.</summary>
     public int InTransit => _inTransit.Count;
 

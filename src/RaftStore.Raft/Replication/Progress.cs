@@ -12,6 +12,12 @@ namespace RaftStore.Raft.Replication;
 /// leader sends an empty AppendEntries to find out whether entries were lost. </remarks>
 internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 {
+    /// <summary>A message counts as still in transit for as long as it would take at this rate: 128 kbit/s. The rate can be this low, because a link that drops
+    /// a message also breaks its connection, which ends the wait.</summary>
+    private const int MinBytesPerMs = 16;
+
+    private readonly StallTimer _stall = new();
+
     // The outstanding probe: its last entry (or PrevLog, for an empty probe) and its size in bytes. Null if no probe has been sent yet.
     private (EntryId Last, long Bytes)? _probe;
 
@@ -21,6 +27,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     private long _leftAtIndex = -1;
     private long _leftMs;
     private long _maxTerm = long.MaxValue;
+    private bool _hasReconnectedInStall;
 
     public NodeId Id { get; } = id;
 
@@ -81,6 +88,18 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>The last entry of the newest snapshot that the follower reported as received; 0 for none.</summary>
     public long SnapshotIndex { get; set; }
 
+    /// <summary>How many bytes of a snapshot the follower last reported as received.</summary>
+    public long SnapshotOffsetBytes { get; set; }
+
+    /// <summary>True if the follower last reported that it is checking a complete snapshot.</summary>
+    public bool IsCheckingSnapshot { get; set; }
+
+    /// <summary>True if the follower responds, but has made no progress for <see cref="RaftOptions.StallTimeoutMs"/>. A large message gets more time, unless
+    /// its connection broke.</summary>
+    public bool IsStalled => _stall.StalledMs >= options.StallTimeoutMs + (_hasReconnectedInStall ? 0 : AwaitedBytes / MinBytesPerMs);
+
+    private long AwaitedBytes => State == ProgressState.Probe ? _probe?.Bytes ?? 0 : Inflight.OldestBytes;
+
     /// <summary>True if the follower is a read replica.</summary>
     public bool IsReadReplica { get; set; }
 
@@ -98,6 +117,15 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         ProgressState.Snapshot => false,
         _ => throw new InvalidOperationException($"unknown state {State}"),
     };
+
+    /// <summary>Called at every tick. Storing entries, applying them and receiving a snapshot all count as progress.</summary>
+    /// <param name="isAwaited">True if the follower responds and lacks entries.</param>
+    public void Tick(bool isAwaited, long elapsedMs)
+    {
+        bool isChecking = State == ProgressState.Snapshot && IsCheckingSnapshot;
+        _stall.Tick(MatchIndex + AppliedIndex + SnapshotOffsetBytes, isExpectedToMove: isAwaited && !isChecking, elapsedMs);
+        _hasReconnectedInStall &= _stall.StalledMs > 0;
+    }
 
     /// <summary>Records that a message was sent.</summary>
     /// <param name="last">The last entry in the message, or the message's PrevLog if the message has no entries.</param>
@@ -233,7 +261,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     }
 
     /// <summary>Resets the response timeout to its minimum, because the connection is new.</summary>
-    public void Reconnected() => _responseTimeoutMs = MinResponseTimeoutMs(options);
+    public void Reconnected() => (_responseTimeoutMs, _hasReconnectedInStall) = (MinResponseTimeoutMs(options), true);
 
     private static long MinResponseTimeoutMs(RaftOptions options) => 2L * options.HeartbeatIntervalMs;
 

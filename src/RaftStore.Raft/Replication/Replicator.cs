@@ -16,6 +16,8 @@ internal sealed class Replicator
     private const int ReadReplicaDivisor = 4;
 
     private readonly CoreState _state;
+    private readonly StallTimer _commit = new();
+    private long _tickMs;
     private Progress[] _followers = [];
 
     // The progress of the current voters and of the outgoing voters. In both arrays of voters, null stands for this node.
@@ -27,11 +29,15 @@ internal sealed class Replicator
     public Replicator(CoreState state)
     {
         _state = state;
+        _tickMs = state.NowMs;
         Reconfigure();
     }
 
     /// <summary>All other voters and learners, ordered by id. Removed members are included until they learn of their removal.</summary>
     public ReadOnlySpan<Progress> Followers => _followers;
+
+    /// <summary>True if entries have waited for <see cref="RaftOptions.StallTimeoutMs"/>, and none was committed, whatever the reason.</summary>
+    public bool IsCommitStalled => _commit.StalledMs >= _state.Options.StallTimeoutMs;
 
     /// <summary>The follower with the given id.</summary>
     public Progress this[NodeId id] => Find(id) ?? throw new RaftInvariantException($"no follower {id}");
@@ -82,6 +88,19 @@ internal sealed class Replicator
         _voters = [.. configuration.VoterIds.Select(Find)];
         _outgoing = [.. configuration.OutgoingIds.Select(Find)];
         _values = new long[Math.Max(_voters.Length, _outgoing.Length)];
+    }
+
+    /// <summary>Called at every tick: measures how long the commit index and each follower have stood still.</summary>
+    public void Tick()
+    {
+        // Cap the elapsed time, so that a pause of this process does not look like a stall.
+        long elapsedMs = Math.Min(_state.NowMs - _tickMs, _state.Options.HeartbeatIntervalMs);
+        _tickMs = _state.NowMs;
+        _commit.Tick(_state.CommitIndex, isExpectedToMove: _state.CommitIndex < _state.Log.Last.Index, elapsedMs);
+        foreach (Progress follower in _followers)
+        {
+            follower.Tick(isAwaited: follower.MatchIndex < _state.Log.Last.Index && IsResponsive(follower), elapsedMs);
+        }
     }
 
     /// <summary>Stops replicating to a removed member once the member has applied its removal or has timed out.</summary>
@@ -171,6 +190,15 @@ internal sealed class Replicator
                 follower.SentCommitIndex = _state.CommitIndex;
                 _state.Output.Send(Heartbeat.OfCommit(_state.Id, follower.Id, _state.Term, _state.CommitIndex));
             }
+        }
+    }
+
+    /// <summary>Tells the followers if the commit index is stalled, so that they do not report themselves as ready.</summary>
+    public void AnnounceStall()
+    {
+        foreach (Progress follower in IsCommitStalled ? Followers : [])
+        {
+            _state.Output.Send(Heartbeat.OfStall(_state.Id, follower.Id, _state.Term, _state.CommitIndex));
         }
     }
 

@@ -18,6 +18,9 @@ internal sealed class Follower(CoreState state) : Role(state)
     // The highest commit index that this leader has reported. The leader's commit index may exceed this node's last index.
     private long _leaderCommit;
 
+    // The commit index at which this leader last announced a stall; -1 for none. A stall ends when the commit index moves.
+    private long _stalledCommit = -1;
+
     // The PrevLogIndex of a request that still needs a success response; -1 for none. A success response to one AppendEntries also acknowledges all earlier
     // ones.
     private long _ackPrevLogIndex = -1;
@@ -28,6 +31,8 @@ internal sealed class Follower(CoreState state) : Role(state)
     public override NodeId LeaderId => _leader;
 
     public override bool IsInContactWithLeader => _leaderContactMs >= 0 && State.NowMs - _leaderContactMs < State.Options.MinElectionTimeoutMs;
+
+    public override bool IsCommitStalled => _stalledCommit == _leaderCommit;
 
     public override int ReadsWaiting => _reads.Count;
 
@@ -56,6 +61,7 @@ internal sealed class Follower(CoreState state) : Role(state)
             _reads.FailAll();
             _matchIndex = 0;
             _leaderCommit = 0;
+            _stalledCommit = -1;
             _ackPrevLogIndex = -1;
         }
 
@@ -112,7 +118,7 @@ internal sealed class Follower(CoreState state) : Role(state)
         // A node that is unfit to lead does not campaign. Even a node that does not campaign forgets the failed leader, so that it can grant pre-votes and
         // queue requests for the next leader.
         State.Evidence.Accuse(peer);
-        bool campaigns = State.IsVoter && State.MayCampaign && State.Capacity.IsEnough && !State.IsDiskStuck && !State.IsDraining;
+        bool campaigns = State.IsVoter && State.MayCampaign && State.Capacity.IsEnough && !State.IsDiskStuck && !State.IsDraining && !State.Backoff.HasStalled;
         return campaigns ? new FailoverPreCandidate(State, peer) : new Follower(State);
     }
 
@@ -274,6 +280,7 @@ internal sealed class Follower(CoreState state) : Role(state)
         LearnCommit(heartbeat.CommitAtEcho);
         if (heartbeat.ReadRound == 0)
         {
+            _stalledCommit = heartbeat.AnnouncesStall ? heartbeat.CommitAtEcho : _stalledCommit;
             return;
         }
 

@@ -63,6 +63,8 @@ internal sealed class Leader : Role
     /// <summary>True while this leader is in contact with a quorum. While it has a quorum, the leader ignores other nodes' campaigns (thesis §4.2.3).</summary>
     public override bool IsInContactWithLeader => HasQuorumContact();
 
+    public override bool IsCommitStalled => _replicator.IsCommitStalled;
+
     public override int ReadsWaiting => _rounds.ReadsWaiting;
 
     public override long DueMs => _transfer.Target.IsNone ? Math.Min(_nextHeartbeatMs, QuorumLostMs) : State.NowMs;
@@ -123,6 +125,12 @@ internal sealed class Leader : Role
             return StepDown(StepDownReason.DiskStuck);
         }
 
+        _replicator.Tick();
+        if (_transfer.TryEndStall())
+        {
+            return StepDown(StepDownReason.Stalled);
+        }
+
         _membership.Tick();
         _replicator.DropRemoved();
         HasCapacityOnMajority = _replicator.HasCapacityOnMajority();
@@ -132,6 +140,7 @@ internal sealed class Leader : Role
         {
             _nextHeartbeatMs = State.NowMs + State.Options.HeartbeatIntervalMs;
             _rounds.Broadcast(HasCommittedInTerm);
+            _replicator.AnnounceStall();
         }
 
         return this;
@@ -166,9 +175,10 @@ internal sealed class Leader : Role
                 _replicator.OnHeartbeatResponse(follower);
                 break;
             case InstallSnapshotResponse response when response.LastIncluded.Index <= State.Log.Last.Index:
-                // The snapshot sender reports when the transfer ends. When an InstallSnapshot response arrives, the leader only records the snapshot's last
-                // index.
+                // The snapshot sender reports when the transfer ends. When an InstallSnapshot response arrives, the leader only records the follower's
+                // progress.
                 follower.SnapshotIndex = Math.Max(follower.SnapshotIndex, response.LastIncluded.Index);
+                (follower.SnapshotOffsetBytes, follower.IsCheckingSnapshot) = (response.NextOffsetBytes, response.IsChecking);
                 break;
             case ReadIndexRequest request:
                 if (!_rounds.TryAdd(request.From, request.Id))
@@ -315,6 +325,7 @@ internal sealed class Leader : Role
             {
                 Capacity = follower.Capacity,
                 IsSuspended = _replicator.IsSuspended(follower),
+                IsStalled = follower.IsStalled,
             });
         }
 

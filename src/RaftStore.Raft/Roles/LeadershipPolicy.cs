@@ -6,7 +6,7 @@ namespace RaftStore.Raft.Roles;
 
 /// <summary>Decides whether another voter should lead, and which one (ADR 33). Leadership moves for three reasons, checked in this order: the leader is low on
 /// disk space or memory, its links are slow, or a healthy voter has a higher priority. A bad decision cannot break Raft's safety, because the policy only
-/// starts ordinary leadership transfers.</summary>
+/// starts ordinary leadership transfers. A leader whose entries reach no majority steps down instead, which is always safe too.</summary>
 /// <remarks>Round trips are compared in the current leader's favour: the policy uses a lower bound for the leader, and an upper bound for every other
 /// voter.</remarks>
 internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
@@ -83,6 +83,11 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         return best;
     }
 
+    /// <summary>The voter that should take over because this leader's entries reach no majority, although its heartbeats do; null to keep leading.</summary>
+    /// <remarks>The leader stays while a majority makes progress, however slowly. It also stays if the others have no healthy majority of their own. An
+    /// election would then not help, and would stop the reads too.</remarks>
+    public Progress? SuccessorInStall() => replicator.IsCommitStalled && !HasMajorityInProgress() && HasHealthyMajorityWithoutLeader() ? LongestLog() : null;
+
     /// <summary>True if a transfer would be quick: the follower is in the Replicate state, and responded within the minimum election timeout.</summary>
     public bool IsReadyForTransfer(Progress follower) => follower.State == ProgressState.Replicate && replicator.IsResponsive(follower);
 
@@ -91,6 +96,19 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
     private static bool IsFarAbove(long roundTripMs, long referenceMs) => roundTripMs > 2 * (referenceMs + ToleranceMs);
 
     private static bool IsCloseTo(long roundTripMs, long referenceMs) => roundTripMs <= referenceMs + (referenceMs / 2) + ToleranceMs;
+
+    private bool HasMajorityInProgress() => replicator.ReachedByMajority(1, follower => replicator.IsResponsive(follower) && !follower.IsStalled ? 1 : 0) > 0;
+
+    private bool HasHealthyMajorityWithoutLeader() => replicator.ReachedByMajority(0, follower => CouldStoreEntries(follower) ? 1 : 0) > 0;
+
+    // True if nothing on the follower itself explains a stall: its disk works and has space, and it has applied what it can.
+    private bool CouldStoreEntries(Progress follower) => follower is { MayLead: true, Capacity.InLog: true }
+        && follower.AppliedIndex >= Math.Min(follower.MatchIndex, state.CommitIndex)
+        && _roundTrips.ReportOf(follower.Id) is { IsHealthy: true } report && report.ReachedVoters >= _roundTrips.ReachedVoters;
+
+    // The successor cannot catch up first, so the voter with the longest log has the best chance to win.
+    private Progress? LongestLog() => replicator.Followers.ToArray()
+        .Where(follower => state.Configuration.KeepsVote(follower.Id) && CouldStoreEntries(follower)).MaxBy(follower => (follower.MatchIndex, Rank(follower)));
 
     private void Observe()
     {

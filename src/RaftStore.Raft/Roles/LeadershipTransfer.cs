@@ -85,6 +85,20 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         }
     }
 
+    /// <summary>Asks a voter to campaign at once, if this leader's entries reach no majority and the others can do without it. An ordinary transfer would fail,
+    /// because its target must first receive the whole log.</summary>
+    /// <returns>True if this leader must step down.</returns>
+    public bool TryEndStall()
+    {
+        if (_policy.SuccessorInStall() is not { } successor)
+        {
+            return false;
+        }
+
+        state.Output.Send(new TimeoutNow(state.Id, successor.Id, state.Term));
+        return true;
+    }
+
     private void Start(StepDownReason reason, NodeId target)
     {
         Target = target;

@@ -22,6 +22,9 @@ internal abstract class Role(CoreState state)
     /// (thesis §4.2.3).</summary>
     public virtual bool IsInContactWithLeader => false;
 
+    /// <summary>True if the leader's entries have waited for a long time, and none was committed.</summary>
+    public virtual bool IsCommitStalled => false;
+
     /// <summary>The number of reads waiting for a confirmation.</summary>
     public virtual int ReadsWaiting => 0;
 
@@ -112,7 +115,7 @@ internal abstract class Role(CoreState state)
             return new Candidate(State);
         }
 
-        return !State.Capacity.IsEnough && State.Election.TryYield() ? this : new TimeoutPreCandidate(State);
+        return (!State.Capacity.IsEnough || State.Backoff.HasStalled) && State.Election.TryYield() ? this : new TimeoutPreCandidate(State);
     }
 
     /// <summary>Refuses a ReadIndex request, because this node is not the leader.</summary>

@@ -3,8 +3,8 @@ namespace RaftStore.Raft.State;
 /// <summary>Decides when a node without a leader campaigns. Each timeout is chosen at random, so that split votes do not repeat (thesis §3.4).</summary>
 internal sealed class ElectionTimer(RaftOptions options, CoreState state)
 {
-    /// <summary>How many times in a row a node without capacity postpones its campaign. The node campaigns eventually, because the cluster needs a leader even
-    /// if no node has capacity.</summary>
+    /// <summary>How many times in a row a node that is unfit to lead postpones its campaign. The node campaigns eventually, because the cluster needs a leader
+    /// even if no node is fit.</summary>
     private const int MaxYields = 2;
 
     private readonly Prng _prng = new(options.Seed);

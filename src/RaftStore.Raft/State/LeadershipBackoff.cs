@@ -26,6 +26,11 @@ internal sealed class LeadershipBackoff(CoreState state)
     private long _returnDelayMs = MinReturnDelayMs;
     private long _forgetAtMs = long.MinValue;
     private bool _hasLedWell;
+    private bool _hasStalled;
+
+    /// <summary>True if this node recently stepped down because its entries reached no majority. The node then lets the others campaign first. Otherwise it
+    /// would often win again, because it has the longest log.</summary>
+    public bool HasStalled => _hasStalled && state.NowMs < _forgetAtMs;
 
     /// <summary>How many milliseconds this node must be healthy before it may take over from a lower-priority leader.</summary>
     public long ReturnDelayMs => state.NowMs < _forgetAtMs ? _returnDelayMs : MinReturnDelayMs;
@@ -46,6 +51,7 @@ internal sealed class LeadershipBackoff(CoreState state)
         }
 
         _hasLedWell = false;
+        _hasStalled = reason == StepDownReason.Stalled;
         _lossDelayMs = state.NowMs < _forgetAtMs ? _lossDelayMs : 0;
         _forgetAtMs = state.NowMs + MemoryMs;
         if (reason is StepDownReason.Transfer or StepDownReason.Priority)

@@ -49,11 +49,10 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
 
     /// <summary>In some runs, gives one voter the highest priority and restarts it. The voter with the highest priority must become leader. Once that voter's
     /// links are slow, it must step down and stay a follower. Call this method only after the cluster has converged.</summary>
-    /// <param name="runUntil">Runs the world until the condition holds.</param>
-    public void CheckPolicy(Configuration members, Action<Func<bool>> runUntil)
+    public void CheckPolicy(ConvergedCluster cluster)
     {
-        SimulatedMachine[] voters = [.. members.VoterIds.Select(world.Machine).OfType<SimulatedMachine>().Where(machine => machine.IsUp)];
-        if (!_random.OneIn(12) || voters.Length - 1 <= members.VoterIds.Length / 2)
+        SimulatedMachine[] voters = cluster.Voters;
+        if (!_random.OneIn(12) || !cluster.HasSpareVoter)
         {
             return;
         }
@@ -68,25 +67,19 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
         preferred.LeaderPriority = int.MaxValue;
         preferred.Kill("it gets the highest priority");
         preferred.Start();
-        SimAssert.That(Within(MaxReturnMs, IsLeading), $"{preferred.Id} is preferred and healthy, but does not get leadership");
-        SimAssert.That(!Within(CalmMs, () => !IsLeading()), $"{preferred.Id} is preferred and healthy, but loses leadership");
+        SimAssert.That(cluster.Within(MaxReturnMs, IsLeading), $"{preferred.Id} is preferred and healthy, but does not get leadership");
+        SimAssert.That(!cluster.Within(CalmMs, () => !IsLeading()), $"{preferred.Id} is preferred and healthy, but loses leadership");
 
         long term = preferred.Replica!.Core.Term;
         Delay(preferred);
-        SimAssert.That(Within(MaxTransferMs, () => Leader is { } leader && leader != preferred), $"{preferred.Id} still leads after 10 s with slow links");
-        SimAssert.That(!Within(WatchMs, () => IsLeading() && preferred.Replica.Core.Term > term),
+        SimAssert.That(cluster.Within(MaxTransferMs, () => Leader is { } leader && leader != preferred),
+            $"{preferred.Id} still leads after 10 s with slow links");
+        SimAssert.That(!cluster.Within(WatchMs, () => IsLeading() && preferred.Replica.Core.Term > term),
             $"{preferred.Id} gets leadership back although its links are slow");
         world.Coverage.Hit("preferred member with slow links stayed a follower");
         world.Network.Heal();
 
         bool IsLeading() => preferred.Replica?.Core.IsEstablishedLeader == true;
-
-        bool Within(long ms, Func<bool> condition)
-        {
-            long endMs = world.Events.NowMs + ms;
-            runUntil(() => world.Events.NowMs >= endMs || condition());
-            return condition();
-        }
     }
 
     /// <summary>Called after an iteration of a machine's event loop.</summary>

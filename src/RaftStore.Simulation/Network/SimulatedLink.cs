@@ -17,6 +17,9 @@ internal sealed class SimulatedLink
     /// <summary>The delay that is added to every frame, in microseconds.</summary>
     public long ExtraDelayUs { get; set; }
 
+    /// <summary>The longest frame that passes, in bytes; 0 for no limit.</summary>
+    public int MaxFrameBytes { get; set; }
+
     /// <summary>The time of the last fault; -1 if there was none. A fault is a reconnection, or a lost, refused, reordered or duplicated frame.</summary>
     public long LastFaultUs { get; set; } = -1;
 
@@ -32,6 +35,7 @@ internal sealed class SimulatedLink
             connection.OlderArriveUntilUs = Math.Max(connection.OlderArriveUntilUs, connection.LastArrivalUs);
             connection.LastArrivalUs = 0;
             connection.FreeAtUs = 0;
+            connection.StalledUntilUs = 0;
         }
     }
 
@@ -43,6 +47,9 @@ internal sealed class SimulatedLink
 
         /// <summary>The time at which all queued frames will have been sent. Frames are queued only if the link's bandwidth is limited.</summary>
         public long FreeAtUs { get; set; }
+
+        /// <summary>The time at which a connection that is stalled behind a large frame is replaced; 0 if it is not stalled.</summary>
+        public long StalledUntilUs { get; set; }
 
         /// <summary>The time by which all frames sent before the last reconnection will have arrived.</summary>
         public long OlderArriveUntilUs { get; set; }

@@ -12,6 +12,9 @@ public sealed class SimulatedNetwork
     /// <summary>The maximum queueing delay. A frame that would wait longer than this delay is refused, as if the queue were full.</summary>
     private const long MaxQueuedUs = 2_000_000;
 
+    /// <summary>The real transport closes a connection on which nothing arrives for three election timeouts.</summary>
+    private const long SilenceTimeoutUs = 6_000_000;
+
     private readonly EventHeap _events;
     private readonly RandomStream _random;
     private readonly Action<NodeId, NodeId, PeerChannel, byte[]> _deliver;
@@ -31,6 +34,9 @@ public sealed class SimulatedNetwork
 
     /// <summary>Called with each frame as it is sent, before the network decides whether to drop or delay it.</summary>
     public Action<NodeId, NodeId, PeerChannel, byte[]>? Sent { get; set; }
+
+    /// <summary>Called when a stalled connection has been replaced (from, to, channel).</summary>
+    public Action<NodeId, NodeId, PeerChannel>? Reopened { get; set; }
 
     /// <summary>Counts of the frames that were lost, blocked or otherwise affected by faults.</summary>
     public NetworkCounts Counts { get; } = new();
@@ -63,6 +69,10 @@ public sealed class SimulatedNetwork
     /// <summary>Adds a delay to every frame in a direction, in microseconds; 0 for none.</summary>
     public void Delay(NodeId from, NodeId to, long delayUs) => LinkOf(from, to).ExtraDelayUs = delayUs;
 
+    /// <summary>Drops the frames in a direction that are longer than the given bytes, as a wrong MTU does. As with TCP, the later frames of that connection
+    /// wait behind the dropped one, and are lost when the connection is replaced. The other connections are not affected.</summary>
+    public void LimitFrames(NodeId from, NodeId to, int maxBytes) => LinkOf(from, to).MaxFrameBytes = maxBytes;
+
     /// <summary>Until <see cref="Reconnect"/>, the sender uses dead connections, and all its frames are lost.</summary>
     public void HalfOpen(NodeId from, NodeId to) => LinkOf(from, to).IsHalfOpen = true;
 
@@ -83,7 +93,7 @@ public sealed class SimulatedNetwork
         }
     }
 
-    /// <summary>Removes all partitions, bandwidth limits and extra delays, and replaces the connections.</summary>
+    /// <summary>Removes all partitions, limits and extra delays, and replaces the connections.</summary>
     public void Heal()
     {
         while (_raised.Count > 0)
@@ -95,6 +105,7 @@ public sealed class SimulatedNetwork
         {
             link.BytesPerSecond = 0;
             link.ExtraDelayUs = 0;
+            link.MaxFrameBytes = 0;
             MakeAnew(link);
         }
     }
@@ -114,7 +125,12 @@ public sealed class SimulatedNetwork
         byte[] bytes = Flatten(frame);
         Sent?.Invoke(from, to, channel, bytes);
         Counts.Sent++;
-        if (link.IsHalfOpen)
+        if (link.MaxFrameBytes > 0 && bytes.Length > link.MaxFrameBytes && connection.StalledUntilUs == 0)
+        {
+            Stall(from, to, channel);
+        }
+
+        if (link.IsHalfOpen || connection.StalledUntilUs > 0)
         {
             Counts.Vanished++;
             Trouble(link);
@@ -171,6 +187,22 @@ public sealed class SimulatedNetwork
         }
 
         return bytes;
+    }
+
+    private void Stall(NodeId from, NodeId to, PeerChannel channel)
+    {
+        SimulatedLink link = LinkOf(from, to);
+        SimulatedLink.Connection connection = link.Connections[(int)channel];
+        long untilUs = connection.StalledUntilUs = _events.NowUs + SilenceTimeoutUs;
+        _events.At(untilUs, () =>
+        {
+            if (connection.StalledUntilUs == untilUs)
+            {
+                connection.StalledUntilUs = 0;
+                Trouble(link);
+                Reopened?.Invoke(from, to, channel);
+            }
+        });
     }
 
     // Computes how long the frame takes to leave the sender. Returns false if the link's queue is full.

@@ -288,6 +288,7 @@ internal static class MemberCommand
         { Healthy: false } => "unreachable",
         { HasLogSpace: false } => "disk full",
         { HasMemory: false } => "memory full",
+        { Stalled: true } => "stalled",
         { Snapshot: { } snapshot } => MemberRow.Describe(snapshot),
         { Healthy: true } => "healthy",
         _ => "",

@@ -22,6 +22,9 @@ internal static class ClusterChecks
 
     private const string CheckPeerNetwork = "Check the network between the peer addresses (kvctl member list), the peer certificates, and the nodes' logs.";
 
+    private const string CheckLargePackets =
+        "Check the disks, and whether the network between the peer addresses drops large packets, as a wrong MTU does (ping -M do -s 1472 HOST).";
+
     public static IEnumerable<Finding> Members(ClusterDiagnostics cluster)
     {
         ClusterView view = cluster.View;
@@ -43,6 +46,11 @@ internal static class ClusterChecks
         else if (!hasLeader)
         {
             yield return Finding.Error("The cluster has no leader.", $"An election takes a few seconds, so run this again. {CheckPeerNetwork}");
+        }
+
+        if (view.Rows.Select(row => row.Status).Where(status => status?.CommitStalled == true).MaxBy(status => status!.CommitIndex) is { } stalled)
+        {
+            yield return Finding.Error($"The commit index stands still at {stalled.CommitIndex}: the leader's entries reach no majority.", CheckLargePackets);
         }
 
         foreach (Finding finding in view.Rows.Select(row => Member(row, view, hasLeader)).OfType<Finding>().Concat(CutLinks(view)).Concat(Duplicates(view)))
@@ -249,6 +257,8 @@ internal static class ClusterChecks
                 $"The read replica {name} is running, but has no contact with the leader.", CheckPeerNetwork, name),
             { Status.Leader: null or "" } or { Member.Healthy: false } when hasLeader => Finding.Error(
                 $"{name} is running, but has no contact with the leader.", CheckPeerNetwork, name),
+            { Member: { Stalled: true, HasLogSpace: not false, HasMemory: not false }, Status.DiskStuck: not true } => Finding.Error(
+                $"{name} responds to the leader's heartbeats, but stores none of its entries.", CheckLargePackets, name),
             _ when hasLeader && row.LagBehind(view.CommitIndex) is > MaxLag and long lag => Finding.Warning(
                 $"{name} is {lag} entries behind.", "Watch kvctl top. If the lag does not shrink, check the member's disk and network.", name),
             _ => null,

@@ -254,6 +254,7 @@ internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status
         ({ HasLogSpace: false }, _) => "disk full",
         ({ HasMemory: false }, _) => "memory full",
         (_, { Healthy: false }) when IsFromLeader => "cut off from leader",
+        ({ CommitStalled: true }, _) or (_, { Stalled: true }) => "stalled",
         (_, { Snapshot: { } snapshot }) => Describe(snapshot),
         _ => "healthy",
     };

@@ -18,6 +18,8 @@ public sealed class DoctorCommandTests : IDisposable
         ["warning members: n2 is loading"] = Second(status => status with { Phase = "loading" }),
         ["error members: n2 is running, but has no contact"] = Second(status => status with { Leader = null }),
         ["warning members: n2 is 49999 entries behind"] = Second(status => status with { AppliedIndex = 1 }),
+        ["error members: The commit index stands still"] = cluster => cluster.Every = status => status with { CommitStalled = true },
+        ["error members: n2 responds to the leader's heartbeats"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { Stalled = true } : one,
         ["warning members: The link between n2 and n3 is cut"] = Second(status => status with { DisconnectedPeers = ["n3"] }),
         ["error members: Two processes run as n3: at a:1, and at b:1"] = Second(status => status with { DuplicatePeers = [new("n3", "a:1", "b:1")] }),
         ["warning members: n2 does not respond: a different node is at"] = Second(status => status with { ClusterId = "000000000000000d" }),

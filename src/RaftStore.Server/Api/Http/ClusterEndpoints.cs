@@ -123,7 +123,8 @@ internal sealed class ClusterEndpoints(
         Version: host.VersionOf(member.Member.Id),
         Zone: member.Member.Zone.Length == 0 ? null : member.Member.Zone,
         LeaderPriority: member.Member.LeaderPriority == 0 ? null : member.Member.LeaderPriority,
-        ReadReplica: member.Member.IsReadReplica ? true : null);
+        ReadReplica: member.Member.IsReadReplica ? true : null,
+        Stalled: member.IsStalled ? true : null);
 
     /// <summary>A member is healthy if it responded to the leader within an election timeout.</summary>
     private bool IsHealthy(ClusterView view, ClusterMemberView member) =>
@@ -165,6 +166,7 @@ internal sealed class ClusterEndpoints(
             BackupsFailing = backups?.Error is null ? null : true,
             Queued = showsTotals && QueuedClients() is { Length: > 0 } queued ? queued : null,
             DiskStuck = status.IsDiskStuck ? true : null,
+            CommitStalled = status.IsCommitStalled ? true : null,
             SyncLatency = new(status.SyncLatency.P50Microseconds, status.SyncLatency.P99Microseconds, status.SyncLatency.MaxMicroseconds),
             Loading = status.Loading is { } loading ? new(loading.LastIncluded.Index, loading.LoadedBytes, loading.LengthBytes) : null,
             Divergence = status.Divergence is { } found ? new(found.Index, found.OwnHash, found.OtherHash, found.HasMajority) : null,

@@ -28,6 +28,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
             new("data_corruption", () => new(node.StatusOrNull?.Divergence is null ? null : "the state differs from the others'; run kvctl member repair")),
             new("serializable_read", () => new(CheckState())),
             new("linearizable_read", CheckReadAsync),
+            new("commit", () => new(CheckCommit())),
         ];
 
         // The non_learner check runs only at its own subpath of /readyz. A learner counts as ready, because it serves RaftStore's HTTP API.
@@ -80,7 +81,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
             : node.ReadReplicaProblem is { } refusal ? refusal.Detail
             : query["serializable"] == "true" ? null
             : node.Status.IsLeaderless ? "RAFT NO LEADER"
-            : await CheckReadAsync() is { } unread ? $"RANGE ERROR:{unread}" : null;
+            : await CheckReadAsync() is { } unread ? $"RANGE ERROR:{unread}" : CheckCommit();
         context.Response.StatusCode = fault is null ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         FixedLengthBody.WriteJson(context.Response, json =>
         {
@@ -98,6 +99,9 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
     private string? CheckState() => !node.IsStarted ? node.PhaseDetail : node.Status.Loading is { } loading
         ? FormattableString.Invariant($"loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB")
         : node.ReadReplicaProblem?.Detail;
+
+    // A read needs only heartbeats, so it succeeds even if no entry reaches a majority.
+    private string? CheckCommit() => node.StatusOrNull is { IsCommitStalled: true } ? "the commit index stands still; run kvctl doctor" : null;
 
     private async ValueTask<string?> CheckReadAsync() => !node.IsStarted
         ? node.PhaseDetail : OutcomeMapper.OfRead(await node.ConfirmReadAsync(ConfirmTimeoutMs))?.Detail;

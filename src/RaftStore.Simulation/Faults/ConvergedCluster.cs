@@ -1,0 +1,80 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
+
+namespace RaftStore.Simulation.Faults;
+
+/// <summary>A cluster whose random faults and clients have ended. A single fault is injected here, so that its effect can be checked against a time
+/// limit.</summary>
+/// <param name="runUntil">Runs the world until the condition holds.</param>
+internal sealed class ConvergedCluster(SimulatedWorld world, ClusterInvariants invariants, Action<Func<bool>> runUntil)
+{
+    /// <summary>The timeout of one request. The readiness probe has the same.</summary>
+    private const long TimeoutMs = 1_000;
+
+    private const long RetryMs = 100;
+
+    private int _keys;
+
+    public Configuration Members => invariants.CommittedConfiguration.Configuration;
+
+    /// <summary>The voters that are running.</summary>
+    public SimulatedMachine[] Voters => [.. Members.VoterIds.Select(world.Machine).OfType<SimulatedMachine>().Where(machine => machine.IsUp)];
+
+    /// <summary>True if the running voters have a majority without any one of them.</summary>
+    public bool HasSpareVoter => Voters.Length - 1 > Members.VoterIds.Length / 2;
+
+    /// <summary>True if a running machine has a damaged disk. Such a machine may stop, or refuse to start again.</summary>
+    public bool HasDamage => world.Present.Any(machine => machine.IsDamaged);
+
+    /// <summary>The established leader of the highest term; null if there is none.</summary>
+    public SimulatedMachine? Leader => world.Machines.Where(machine => machine.Replica?.Core.IsEstablishedLeader == true)
+        .MaxBy(machine => machine.Replica!.Core.Term);
+
+    /// <summary>Runs the world until the condition holds, for at most the given milliseconds.</summary>
+    public bool Within(long ms, Func<bool> condition)
+    {
+        long endMs = world.Events.NowMs + ms;
+        runUntil(() => world.Events.NowMs >= endMs || condition());
+        return condition();
+    }
+
+    public void Wait(long ms) => Within(ms, () => false);
+
+    /// <summary>Puts a new key through a machine, once.</summary>
+    /// <returns>True if the key was stored.</returns>
+    public bool TryPut(SimulatedMachine machine, int valueBytes)
+    {
+        byte[] put = PutCommand.Encode(Encoding.ASCII.GetBytes(FormattableString.Invariant($"late{_keys++}")), new byte[valueBytes]);
+        return machine.Replica is { } replica
+            && Finish(machine, replica.WriteAsync(put, machine.NowMs + TimeoutMs)) is { Certainty: WriteCertainty.Applied, Result.Status: KvStatus.Done };
+    }
+
+    /// <summary>Puts a new key through a machine, and retries for at most the given milliseconds.</summary>
+    /// <returns>True if a key was stored.</returns>
+    public bool PutsWithin(long ms, SimulatedMachine machine, int valueBytes)
+    {
+        for (long endMs = world.Events.NowMs + ms; world.Events.NowMs < endMs; Wait(RetryMs))
+        {
+            if (TryPut(machine, valueBytes))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Runs the checks of <c>/readyz</c> that depend on other machines.</summary>
+    public bool IsReady(SimulatedMachine machine) => machine.Replica is { } replica
+        && Finish(machine, replica.ConfirmReadAsync(machine.NowMs + TimeoutMs)) == RefusalReason.None && !replica.Status.IsCommitStalled;
+
+    // Returns null if the machine stops before it responds.
+    private T? Finish<T>(SimulatedMachine machine, ValueTask<T> request)
+        where T : struct
+    {
+        machine.ScheduleLoop(0);
+        Within(2 * TimeoutMs, () => request.IsCompleted);
+        return request is { IsCompleted: true, Result: var result } ? result : null;
+    }
+}
