@@ -37,7 +37,7 @@ public sealed record ZoneStatus(string Name, int Voters, bool SurvivesLoss, bool
 /// <param name="HasLogSpace">False while the member's disk is full.</param>
 /// <param name="HasMemory">False while the member's memory is nearly full.</param>
 /// <param name="Snapshot">Present only while the leader sends the member a snapshot.</param>
-/// <param name="CaughtUp">Only for a learner: whether it could be promoted now.</param>
+/// <param name="CaughtUp">Only for a learner: whether it has caught up, so that it could be promoted.</param>
 /// <param name="AutoPromote">Only for a learner: whether the leader promotes it once it has caught up.</param>
 /// <param name="Replaces">Only for a learner: the id of the member to remove when the learner is promoted, or null.</param>
 /// <param name="Version">The program version that the member last reported to the responding node; absent if unknown.</param>
@@ -45,6 +45,7 @@ public sealed record ZoneStatus(string Name, int Voters, bool SurvivesLoss, bool
 /// <param name="LeaderPriority">The member's <c>--leader-priority</c>; absent if it is 0.</param>
 /// <param name="ReadReplica">True for a learner that serves clients and never votes (<c>--read-replica</c>); otherwise absent.</param>
 /// <param name="Stalled">True if the member responds and lacks entries, but has made no progress for seconds; otherwise absent.</param>
+/// <param name="TooSmall">True if the member has too little memory for the store; otherwise absent.</param>
 public sealed record ClusterMember(
     string Id,
     string Name,
@@ -66,7 +67,8 @@ public sealed record ClusterMember(
     string? Zone = null,
     int? LeaderPriority = null,
     bool? ReadReplica = null,
-    bool? Stalled = null);
+    bool? Stalled = null,
+    bool? TooSmall = null);
 
 /// <summary>The progress of a snapshot that is sent to a member.</summary>
 /// <param name="HeldBytes">Bytes that the member has received.</param>

@@ -63,6 +63,10 @@ public enum AdminResult
     /// <summary>The cluster has had no leader for so long that the caller should try another node. Nothing was changed. This result is never sent to another
     /// node.</summary>
     NoLeader = 19,
+
+    /// <summary>The learner has too little memory for the store. This result is sent as <see cref="NotCaughtUp"/> with a flag, because earlier builds refuse an
+    /// unknown number.</summary>
+    TooSmall = 20,
 }
 
 /// <summary>The outcome of a membership change, a leadership transfer or a repair.</summary>

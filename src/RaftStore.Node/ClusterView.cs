@@ -17,6 +17,9 @@ public sealed record ClusterMemberView(
     /// <inheritdoc cref="MemberProgress.IsStalled"/>
     public bool IsStalled { get; init; }
 
+    /// <summary>True if the member has too little memory for the store.</summary>
+    public bool IsTooSmall { get; init; }
+
     /// <summary>During a change of voters: true if the member is only among the new voters.</summary>
     public bool IsIncoming { get; init; }
 

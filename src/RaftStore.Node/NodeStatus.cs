@@ -61,6 +61,9 @@ public sealed record NodeStatus
     /// <inheritdoc cref="RaftNode.IsCommitStalled"/>
     public bool IsCommitStalled { get; init; }
 
+    /// <summary>On the leader: the voters and learners that have too little memory for the store.</summary>
+    public ImmutableArray<SmallMember> SmallMembers { get; init; } = [];
+
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
     public DivergenceReport? Divergence { get; init; }
 
@@ -109,6 +112,12 @@ public sealed record NodeStatus
     /// puts.</summary>
     public required bool HasMemory { get; init; }
 }
+
+/// <summary>A member that has too little memory for the store.</summary>
+/// <param name="Id">The member's id.</param>
+/// <param name="QuotaBytes">The largest quota that fits in the member's memory.</param>
+/// <param name="StoreBytes">The size of the store without history, when the list of such members last changed.</param>
+public sealed record SmallMember(NodeId Id, long QuotaBytes, long StoreBytes);
 
 /// <summary>A damaged snapshot received from another node. This node asks the sender to resend the damaged snapshot.</summary>
 /// <param name="Sender">The leader that sent the snapshot.</param>

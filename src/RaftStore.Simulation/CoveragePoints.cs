@@ -93,6 +93,8 @@ public static class CoveragePoints
         "removed node ignored",
         "removed node stopped",
         "replacement finished",
+        "learner with too little memory was not promoted",
+        "voter with too little memory stopped no put",
         "second change refused during another",
         "spare machine left out of the bootstrap",
         "stale address returned",

@@ -110,6 +110,7 @@ internal sealed class SimulationRun : SimulatedWorld
         ConvergedCluster converged = new(this, _invariants, RunUntil);
         _slowLeader.CheckPolicy(converged);
         _largeFrames.Check(converged);
+        new SmallMemoryFault(this, _membership).Check(converged);
         RunUntilConverged();
         CheckConverged();
         _invariants.Model.CheckResponses();

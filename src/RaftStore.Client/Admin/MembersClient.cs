@@ -26,8 +26,11 @@ public sealed class MembersClient
         => AddAsync(MembersTarget + Forced(force), new AddMemberRequest(name, peer, client, promote, Zone: zone), cancellationToken);
 
     /// <summary>Promotes a learner to a voter, once it has caught up.</summary>
-    public Task<MemberChangeResponse> PromoteAsync(string member, CancellationToken cancellationToken = default)
-        => ChangeAsync(ApiRequest.Write(HttpMethod.Post, $"{Target(member)}/promote"), cancellationToken);
+    /// <param name="member">The member's id or name.</param>
+    /// <param name="force">Promotes the learner even if it has too little memory for the store.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    public Task<MemberChangeResponse> PromoteAsync(string member, bool force = false, CancellationToken cancellationToken = default)
+        => ChangeAsync(ApiRequest.Write(HttpMethod.Post, $"{Target(member)}/promote{Forced(force)}"), cancellationToken);
 
     /// <summary>Changes a member's addresses. Pass null to leave an address unchanged.</summary>
     /// <param name="member">The member's id or name.</param>

@@ -123,6 +123,11 @@ internal static partial class NodeLog
         "Members: voters {Voters}; learners {Learners}{Change} (term {Term}, applied index {AppliedIndex})")]
     public static partial void MembersChanged(ILogger log, string voters, string learners, string change, long term, long appliedIndex);
 
+    [LoggerMessage(2352, LogLevel.Warning,
+        "{Member} has memory for {LimitBytes} bytes of keys, but the store holds {UsedBytes}. {Effect}. Restart it with more --max-memory (term {Term}, "
+        + "applied index {AppliedIndex})")]
+    public static partial void MemberTooSmall(ILogger log, string member, long limitBytes, long usedBytes, string effect, long term, long appliedIndex);
+
     [LoggerMessage(2360, LogLevel.Warning, "{Warning} (term {Term}, applied index {AppliedIndex})")]
     public static partial void ZoneToleranceLowered(ILogger log, string warning, long term, long appliedIndex);
 

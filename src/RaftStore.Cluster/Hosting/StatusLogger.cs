@@ -123,6 +123,7 @@ internal sealed class StatusLogger
         }
 
         NoteState(before, now);
+        NoteSmallMembers(before, now);
         if (now.SnapshotIndex != before.SnapshotIndex)
         {
             NodeLog.SnapshotChanged(_log, now.SnapshotIndex, now.Term, now.AppliedIndex);
@@ -187,6 +188,16 @@ internal sealed class StatusLogger
         else if (now.Repair.Stage != before.Repair.Stage)
         {
             NodeLog.Repairing(_log, now.Repair.Stage, now.Repair.Index, now.Repair.ReceivedBytes, now.Repair.LengthBytes, now.Term, now.AppliedIndex);
+        }
+    }
+
+    private void NoteSmallMembers(NodeStatus before, NodeStatus now)
+    {
+        foreach (SmallMember small in now.SmallMembers.ExceptBy(before.SmallMembers.Select(known => known.Id), member => member.Id))
+        {
+            string name = now.Configuration.Find(small.Id)?.Name ?? small.Id.ToString();
+            string effect = now.Configuration.IsVoter(small.Id) ? "The quota ignores this voter, so it may run out of memory" : "It is not promoted";
+            NodeLog.MemberTooSmall(_log, name, small.QuotaBytes, small.StoreBytes, effect, now.Term, now.AppliedIndex);
         }
     }
 

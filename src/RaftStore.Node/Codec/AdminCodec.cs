@@ -21,7 +21,7 @@ internal static class AdminCodec
         return request.Action switch
         {
             MembershipAction { Change: LearnerAddition add } => record with { Add = ToRecord(add) },
-            MembershipAction { Change: LearnerPromotion promote } => record with { Promote = promote.Id.Value },
+            MembershipAction { Change: LearnerPromotion promote } => record with { Promote = promote.Id.Value, ForcesPromotion = promote.Force },
             MembershipAction { Change: MemberRemoval remove } =>
                 record with { Remove = new MemberRemovalRecord { Id = remove.Id.Value, Force = remove.Force } },
             MembershipAction { Change: MemberUpdate update } => record with { Update = ToRecord(update) },
@@ -34,7 +34,8 @@ internal static class AdminCodec
     public static AdminResponseRecord ToRecord(AdminResponse response) => new()
     {
         RequestId = response.Id,
-        Result = response.Outcome is { } outcome ? (uint)outcome.Result : NotLeader,
+        Result = response.Outcome is { } outcome ? (uint)(outcome.Result == AdminResult.TooSmall ? AdminResult.NotCaughtUp : outcome.Result) : NotLeader,
+        IsTooSmall = response.Outcome?.Result == AdminResult.TooSmall,
         Member = response.Outcome?.Member.Value ?? 0,
         Repair = response.Outcome is { Repair: var repair } && repair != default ? ToRecord(repair) : null,
     };
@@ -60,7 +61,7 @@ internal static class AdminCodec
 
         return record.Result <= (uint)AdminResult.MajorityDiffers && TryRead(record.Repair, out RepairStatus repair)
             ? new AdminResponse(envelope.From, envelope.To, envelope.Term, record.RequestId,
-                new AdminOutcome((AdminResult)record.Result, new NodeId(record.Member), repair))
+                new AdminOutcome(record.IsTooSmall ? AdminResult.TooSmall : (AdminResult)record.Result, new NodeId(record.Member), repair))
             : null;
     }
 
@@ -122,7 +123,7 @@ internal static class AdminCodec
             new NodeId(add.Replaces),
             add.Instance)
         { Placement = new Placement(add.Zone, add.LeaderPriority), IsReadReplica = add.IsReadReplica }),
-        { Promote: { } learner } => new MembershipAction(new LearnerPromotion(new NodeId(learner))),
+        { Promote: { } learner } => new MembershipAction(new LearnerPromotion(new NodeId(learner), record.ForcesPromotion)),
         { Remove: { } remove } => new MembershipAction(new MemberRemoval(new NodeId(remove.Id), remove.Force)),
         { Update: { } update } when IsValid(update) => new MembershipAction(new MemberUpdate(
             new NodeId(update.Id),

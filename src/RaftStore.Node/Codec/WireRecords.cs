@@ -39,6 +39,7 @@ internal static class WireRecords
         IsOutgoing = member.IsOutgoing,
         IsCaughtUp = member.IsCaughtUp,
         IsStalled = member.IsStalled,
+        IsTooSmall = member.IsTooSmall,
         SnapshotHeldBytes = member.Snapshot?.HeldBytes ?? 0,
         SnapshotBytes = member.Snapshot?.LengthBytes ?? 0,
         LacksLogSpace = !member.Capacity.InLog,
@@ -80,6 +81,7 @@ internal static class WireRecords
                 IsIncoming = record.IsIncoming,
                 IsOutgoing = record.IsOutgoing,
                 IsStalled = record.IsStalled,
+                IsTooSmall = record.IsTooSmall,
                 Snapshot = record.SnapshotBytes > 0 ? new SnapshotTransfer(record.SnapshotHeldBytes, record.SnapshotBytes) : null,
                 Capacity = new Capacity(!record.LacksLogSpace, !record.LacksMemory),
             });

@@ -27,6 +27,9 @@ internal sealed class LoopContext
     /// <summary>The progress of every snapshot that this leader is sending.</summary>
     public Dictionary<NodeId, SnapshotTransfer> SnapshotTransfers { get; } = [];
 
+    /// <inheritdoc cref="NodeStatus.SmallMembers"/>
+    public ImmutableArray<SmallMember> SmallMembers { get; set; } = [];
+
     public CompletionBatch Completions { get; } = new();
 
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong. A quarantined node serves no data and does not lead.</summary>

@@ -305,6 +305,7 @@ internal static class AdminResults
         MembershipStatus.WouldLoseQuorum => AdminResult.WouldLoseQuorum,
         MembershipStatus.NoVoterLeft => AdminResult.NoVoterLeft,
         MembershipStatus.TooManyMembers => AdminResult.TooManyMembers,
+        MembershipStatus.TooSmall => AdminResult.TooSmall,
         _ => throw new NotSupportedException($"Unknown status {status}."),
     };
 

@@ -56,7 +56,8 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
         {
             bool votes = core.Configuration.KeepsVote(member.Id);
             bool voted = core.Configuration.IsJoint ? core.Configuration.OutgoingIds.Contains(member.Id) : votes;
-            members.Add(ViewOf(member, progress) with { IsIncoming = votes && !voted, IsOutgoing = voted && !votes });
+            bool isTooSmall = context.SmallMembers.Any(small => small.Id == member.Id);
+            members.Add(ViewOf(member, progress) with { IsIncoming = votes && !voted, IsOutgoing = voted && !votes, IsTooSmall = isTooSmall });
         }
 
         return new ClusterView(context.IsLeader, core.Leader, core.Term, core.CommitIndex, members);

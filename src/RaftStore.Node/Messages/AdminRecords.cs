@@ -42,6 +42,10 @@ public sealed record AdminRequestRecord
     /// <summary>Repair a member's state.</summary>
     [ProtoMember(9)]
     public MemberRepairRecord? Repair { get; init; }
+
+    /// <summary>Promote the learner even if it has too little memory for the store.</summary>
+    [ProtoMember(10)]
+    public bool ForcesPromotion { get; init; }
 }
 
 /// <summary>Describes the learner to add. The fields have the same meaning as in <see cref="MemberRecord"/>.</summary>
@@ -167,6 +171,10 @@ public sealed record AdminResponseRecord
     /// <summary>The progress of the repair, if the request was for a repair.</summary>
     [ProtoMember(4)]
     public RepairStatusRecord? Repair { get; init; }
+
+    /// <summary>True if the result is <see cref="AdminResult.TooSmall"/>.</summary>
+    [ProtoMember(5)]
+    public bool IsTooSmall { get; init; }
 }
 
 /// <summary>The progress of a repair.</summary>

@@ -103,6 +103,10 @@ public sealed record MemberStatusRecord
     /// <inheritdoc cref="ClusterMemberView.IsStalled"/>
     [ProtoMember(16)]
     public bool IsStalled { get; init; }
+
+    /// <inheritdoc cref="ClusterMemberView.IsTooSmall"/>
+    [ProtoMember(17)]
+    public bool IsTooSmall { get; init; }
 }
 
 /// <summary>A <see cref="Raft.Membership.Member"/>.</summary>

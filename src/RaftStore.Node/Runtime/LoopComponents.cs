@@ -46,6 +46,8 @@ internal sealed class LoopComponents
         CorruptionChecker checker = new(context, Applier);
         StateRepair repair = new(context, checker, (snapshots, installer), workers.Snapshots, start.Quarantine.Read());
         AdminExecutor admin = new(context, _rpc, repair);
+        QuotaUpdater quota = new(context, _rpc, CreateProposer(), Applier);
+        context.Core.CanHoldStore = quota.CanHoldStore;
 
         // The event loop calls the components in the order of the list below.
         AdminRouter router = new(context, leaderless, _rpc, admin);
@@ -66,7 +68,7 @@ internal sealed class LoopComponents
             new AutoCompactor(context, CreateProposer(), Applier),
             new LeaseExpirer(context, CreateProposer(), Applier),
             new RulesVersionPoller(context, _rpc),
-            new QuotaUpdater(context, _rpc, CreateProposer(), Applier),
+            quota,
             checker,
             _reads,
             repair,

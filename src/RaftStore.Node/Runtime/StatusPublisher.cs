@@ -54,6 +54,7 @@ internal sealed class StatusPublisher
             && ReferenceEquals(old.DamagedSnapshot, _context.DamagedSnapshot)
             && ReferenceEquals(old.DamagedLog, _context.DamagedLog)
             && old.HasMemory != _context.IsLowOnMemory
+            && old.SmallMembers == _context.SmallMembers
             && old.Repair == _repair.Status;
         if (!hasSameState || !hasSameProgress)
         {
@@ -100,6 +101,7 @@ internal sealed class StatusPublisher
             HasLogSpace = _log.HasSpace,
             DiskShortage = _log.Shortage,
             HasMemory = !_context.IsLowOnMemory,
+            SmallMembers = _context.SmallMembers,
             Divergence = _context.Divergence,
             Loading = _context.Loading,
             RefusedSnapshot = _context.RefusedSnapshot,

@@ -184,6 +184,10 @@ public sealed partial class RaftNode
     /// follower that is short of log space or memory lets other nodes campaign first.</summary>
     public Capacity Capacity { get => _state.Capacity; set => _state.Capacity = value; }
 
+    /// <summary>Says whether a learner has enough memory for the store; the result is null while that is unknown. The leader asks before it promotes a learner
+    /// that has caught up.</summary>
+    public Func<NodeId, bool?> CanHoldStore { get => _state.CanHoldStore; set => _state.CanHoldStore = value; }
+
     /// <summary>Whether this node measures round trips to the other voters. Without round-trip measurements, latency and leader priority never
     /// trigger a leadership transfer.</summary>
     public bool MeasuresRoundTrips { get => _state.RoundTrips.IsEnabled; set => _state.RoundTrips.IsEnabled = value; }

@@ -21,7 +21,8 @@ public sealed record LearnerAddition(string Name, string PeerAddress, string Cli
 }
 
 /// <summary>Promotes a learner to a voter. The promotion is refused if the learner has not caught up with the leader's log.</summary>
-public sealed record LearnerPromotion(NodeId Id) : MembershipChange;
+/// <param name="Force">Promotes the learner even if its memory is too small for the store.</param>
+public sealed record LearnerPromotion(NodeId Id, bool Force = false) : MembershipChange;
 
 /// <summary>Removes a member. The removed member's id is never reused.</summary>
 /// <param name="Force">Removes the member even if too few of the remaining voters are responding to form a quorum.</param>
@@ -58,7 +59,7 @@ public enum MembershipStatus
     /// July 2015).</summary>
     TermNotCommitted,
 
-    /// <summary>Another change is in progress.</summary>
+    /// <summary>Another change is in progress, or the learner has not reported its memory yet.</summary>
     ChangePending,
 
     /// <summary>There is no such member.</summary>
@@ -84,6 +85,9 @@ public enum MembershipStatus
 
     /// <summary>The configuration already has the maximum number of members, or of read replicas.</summary>
     TooManyMembers,
+
+    /// <summary>The learner has too little memory for the store.</summary>
+    TooSmall,
 }
 
 /// <summary>The result of a membership change request.</summary>

@@ -62,7 +62,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 
         foreach (Member learner in Current.Learners)
         {
-            if (learner.AutoPromote && Promote(learner) is (MembershipStatus.Appended, { } next))
+            if (learner.AutoPromote && Promote(learner, force: false) is (MembershipStatus.Appended, { } next))
             {
                 return next;
             }
@@ -139,15 +139,20 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.NotALearner, null, promote.Id);
         }
 
-        (MembershipStatus status, Configuration? next) = Promote(learner);
+        (MembershipStatus status, Configuration? next) = Promote(learner, promote.Force);
         return (status, next, promote.Id);
     }
 
-    private (MembershipStatus Status, Configuration? Next) Promote(Member learner)
+    private (MembershipStatus Status, Configuration? Next) Promote(Member learner, bool force)
     {
         if (!IsCaughtUp(replicator[learner.Id]))
         {
             return (MembershipStatus.NotCaughtUp, null);
+        }
+
+        if (!force && state.CanHoldStore(learner.Id) is not true and var canHold)
+        {
+            return (canHold is null ? MembershipStatus.ChangePending : MembershipStatus.TooSmall, null);
         }
 
         NodeId[] voters = [.. Current.VoterIds.Where(voter => voter != learner.Replaces), learner.Id];

@@ -120,6 +120,9 @@ internal sealed class CoreState
     /// <summary>Whether this node has log space and memory left.</summary>
     public Capacity Capacity { get; set; } = Capacity.Enough;
 
+    /// <summary>Says whether a learner has enough memory for the store; the result is null while that is unknown.</summary>
+    public Func<NodeId, bool?> CanHoldStore { get; set; } = static _ => true;
+
     /// <summary>True to pause applying entries: <see cref="NextToApply"/> then returns null.</summary>
     public bool IsApplyPaused { get; set; }
 

@@ -147,7 +147,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     public ValueTask<MemberChangeOutcome> RemoveAsync(ServiceCallContext call, NodeId id, bool force) => ChangeAsync(call, new MemberRemoval(id, force));
 
     /// <summary>Promotes a learner to a voter.</summary>
-    public ValueTask<MemberChangeOutcome> PromoteAsync(ServiceCallContext call, NodeId id) => ChangeAsync(call, new LearnerPromotion(id));
+    /// <param name="force">True to promote the learner even if it has too little memory for the store.</param>
+    public ValueTask<MemberChangeOutcome> PromoteAsync(ServiceCallContext call, NodeId id, bool force) => ChangeAsync(call, new LearnerPromotion(id, force));
 
     /// <summary>Repairs a quarantined member's state. A long repair continues in the background after this method returns.</summary>
     /// <param name="trusts">True to accept the member's current state as correct. The member's state cannot be accepted as correct if a majority of the members

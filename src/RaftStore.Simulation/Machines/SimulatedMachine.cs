@@ -43,6 +43,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         Name = name ?? SimulatedWorld.NameOf(number);
         Address = address ?? SimulatedWorld.AddressOf(number);
         Zone = world.ZoneOf(number);
+        MemoryQuotaBytes = MemoryQuotas.Draw(world.Seed, number);
         _random = new RandomStream(world.Seed, $"machine {number}");
         _loopTimes = new RandomStream(world.Seed, $"pump times {number}");
         _workers = new MachineWorkers(world, this);
@@ -99,6 +100,9 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     /// <summary>The leader priority for the next start; null to let the seed decide.</summary>
     public int? LeaderPriority { get; set; }
+
+    /// <summary>The <see cref="NodeOptions.MemoryQuotaBytes"/> for the next start.</summary>
+    public long MemoryQuotaBytes { get; set; }
 
     public bool IsUp => Replica is not null;
 
@@ -288,6 +292,7 @@ internal sealed class SimulatedMachine : IPeerTransport
             Placement = new Placement(Zone, LeaderPriority ?? DrawPriority()),
             SnapshotChunkBytes = 4 << 10,
             LogReserveBytes = 32 << 10,
+            MemoryQuotaBytes = MemoryQuotaBytes,
         };
         Replica = new Replica(options, recovered.Start, this);
         Admission = _world.Profile.MinSeats > 0 ? new SimulatedAdmission(_world, this) : null;

@@ -74,10 +74,12 @@ internal static class MemberCommand
     private static Command CreatePromote()
     {
         Argument<string> member = Member();
-        var command = new Command("promote", "Promotes a learner that has caught up to a voter.") { member };
+        Option<bool> force = Force("Promote it even if it has too little memory for the store.");
+        var command = new Command("promote", "Promotes a learner that has caught up to a voter.") { member, force };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            MemberChangeResponse done = await session.Client.Members.PromoteAsync(session.Parsed.GetValue(member)!, cancellationToken);
+            MemberChangeResponse done = await session.Client.Members.PromoteAsync(
+                session.Parsed.GetValue(member)!, session.Parsed.GetValue(force), cancellationToken);
             PrintChange(session, done, $"{session.Parsed.GetValue(member)} has a vote");
             return ExitCode.Ok;
         });
@@ -287,6 +289,7 @@ internal static class MemberCommand
     {
         { Healthy: false } => "unreachable",
         { HasLogSpace: false } => "disk full",
+        { TooSmall: true } => "too little memory",
         { HasMemory: false } => "memory full",
         { Stalled: true } => "stalled",
         { Snapshot: { } snapshot } => MemberRow.Describe(snapshot),

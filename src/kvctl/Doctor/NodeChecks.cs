@@ -113,11 +113,17 @@ internal static class NodeChecks
     public static IEnumerable<Finding> Memory(ClusterDiagnostics cluster)
     {
         const string Advice = "Raise its --max-memory, or delete keys. kvctl status shows what uses the memory.";
-        const string ReplicaAdvice = "Restart it with as much --max-memory as the voters have.";
+        const string MatchVoters = "Restart it with as much --max-memory as the voters have.";
+        foreach (ClusterMember small in cluster.View.Rows.Select(row => row.Member).OfType<ClusterMember>().Where(member => member.TooSmall == true))
+        {
+            string effect = small.Role == "voter" ? "The quota ignores this voter, so it may run out of memory." : "It is not promoted.";
+            yield return Finding.Error($"{small.Name} has too little memory for the store. {effect}", MatchVoters, small.Name);
+        }
+
         foreach (NodeDiagnostics node in cluster.Nodes.Where(node => node.Status.HasMemory == false))
         {
             yield return node.IsReadReplica
-                ? Finding.Error($"The read replica {node.Name} is short of memory. It receives no changes, and refuses requests.", ReplicaAdvice, node.Name)
+                ? Finding.Error($"The read replica {node.Name} is short of memory. It receives no changes, and refuses requests.", MatchVoters, node.Name)
                 : Finding.Error($"{node.Name} is short of memory. As leader, it refuses puts.", Advice, node.Name);
         }
 
@@ -127,7 +133,7 @@ internal static class NodeChecks
             yield return Finding.Warning(Use(node), Advice, node.Name);
         }
 
-        if (nodes.Where(node => node.Status.Role != "learner").ToArray() is [var least, .., var most] && Budget(least) <= Budget(most) / 2)
+        if (nodes.Where(SetsQuota).ToArray() is [var least, .., var most] && Budget(least) <= Budget(most) / 2)
         {
             yield return Finding.Warning(
                 $"{least.Name} has a memory budget of {Size(Budget(least))}, but {most.Name} has {Size(Budget(most))}. The smallest voter sets the quota.",
@@ -140,7 +146,7 @@ internal static class NodeChecks
             {
                 yield return Finding.Warning(
                     $"The read replica {node.Name} has memory for {Size(fits)} of keys and history, but the quota is {Size(quota)}. "
-                    + "It stops serving if the store outgrows it.", ReplicaAdvice, node.Name);
+                    + "It stops serving if the store outgrows it.", MatchVoters, node.Name);
             }
         }
 
@@ -149,6 +155,8 @@ internal static class NodeChecks
             yield return Finding.Ok($"{Use(fullest)} No member is closer to its limit.");
         }
 
+        bool SetsQuota(NodeDiagnostics node)
+            => node.Status.Role != "learner" && !cluster.View.Rows.Any(row => row.Status == node.Status && row.Member?.TooSmall == true);
         static long Budget(NodeDiagnostics node) => node.Status.Memory!.LimitBytes;
         static double Share(NodeDiagnostics node) => (double)node.Status.Memory!.UsedBytes / Budget(node);
         static string Use(NodeDiagnostics node) => $"{node.Name} uses {Size(node.Status.Memory!.UsedBytes)} of its memory budget of {Size(Budget(node))}.";

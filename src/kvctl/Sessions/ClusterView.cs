@@ -252,6 +252,7 @@ internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status
         ({ DiskStuck: true }, _) => "disk stuck",
         ({ Leader: null or "" }, _) => "no leader",
         ({ HasLogSpace: false }, _) => "disk full",
+        (_, { TooSmall: true }) => "too little memory",
         ({ HasMemory: false }, _) => "memory full",
         (_, { Healthy: false }) when IsFromLeader => "cut off from leader",
         ({ CommitStalled: true }, _) or (_, { Stalled: true }) => "stalled",

@@ -47,6 +47,7 @@ public sealed class DoctorCommandTests : IDisposable
         ["error limits: The cluster is read-only"] = Second(status => status with { Quota = new(1, 0, 1000, Alarm: true, ReadOnly: true) }),
         ["skipped limits: The size of the store is hidden"] = cluster => cluster.Every = status => status with { Quota = new(LimitBytes: 1000) },
         ["error memory: n2 is short of memory"] = Second(status => status with { HasMemory = false }),
+        ["error memory: n2 has too little memory"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { TooSmall = true } : one,
         ["error memory: The read replica n2 is short of memory"] = SecondAsReplica(status => status with { HasMemory = false }),
         ["warning memory: The read replica n2 has memory for"] = SecondAsReplica(status => status with { Memory = new(1, 256 << 20, MaxQuotaBytes: 500) }),
         ["warning memory: n2 uses 1000 MiB"] = Second(status => status with { Memory = new(1000 << 20, 1 << 30) }),

@@ -65,7 +65,7 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
         }
 
         MemberChangeOutcome outcome = node.Members.IsLearner(id)
-            ? await members.PromoteAsync(call.Service, id) : throw EtcdErrors.Precondition("can only promote a learner member");
+            ? await members.PromoteAsync(call.Service, id, force: false) : throw EtcdErrors.Precondition("can only promote a learner member");
         return outcome.Outcome.Result == Node.AdminResult.NotCaughtUp
             ? throw EtcdErrors.Precondition("can only promote a learner member which is in sync with leader") : ToResponse(Throw(outcome));
     }

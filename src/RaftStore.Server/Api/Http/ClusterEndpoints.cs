@@ -124,7 +124,8 @@ internal sealed class ClusterEndpoints(
         Zone: member.Member.Zone.Length == 0 ? null : member.Member.Zone,
         LeaderPriority: member.Member.LeaderPriority == 0 ? null : member.Member.LeaderPriority,
         ReadReplica: member.Member.IsReadReplica ? true : null,
-        Stalled: member.IsStalled ? true : null);
+        Stalled: member.IsStalled ? true : null,
+        TooSmall: member.IsTooSmall ? true : null);
 
     /// <summary>A member is healthy if it responded to the leader within an election timeout.</summary>
     private bool IsHealthy(ClusterView view, ClusterMemberView member) =>

@@ -20,7 +20,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
         routes.MapDelete("/v1/cluster/members/{member}", ChangeAsync)
             .Describe<MemberChangeResponse>("Remove a member", [Parameters.Force]);
         routes.MapPost("/v1/cluster/members/{member}/promote", PromoteAsync)
-            .Describe<MemberChangeResponse>("Promote a learner to a voter");
+            .Describe<MemberChangeResponse>("Promote a learner to a voter", [Parameters.Force]);
         routes.MapPost("/v1/cluster/members/{member}/replace", ReplaceAsync)
             .Describe<AddMemberRequest, MemberChangeResponse>("Replace a member in one joint change", [Parameters.Force]);
         routes.MapPost("/v1/cluster/members/{member}/repair", RepairAsync)
@@ -55,7 +55,8 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
 
     /// <summary>Promotes a learner to a voter.</summary>
     private async ValueTask<Problem?> PromoteAsync(HttpContext context, ApiRequest request) =>
-        members.Find(MemberIn(request.Target), out NodeId id) ?? Respond(context, await members.PromoteAsync(request.Call, id));
+        members.Find(MemberIn(request.Target), out NodeId id)
+        ?? Respond(context, await members.PromoteAsync(request.Call, id, Parameters.Force.IsSet(request.Target)));
 
     /// <summary>Repairs a member. Returns 200 once the member is serving again, or 202 with the progress if the repair is still running.</summary>
     private async ValueTask<Problem?> RepairAsync(HttpContext context, ApiRequest request)
