@@ -152,6 +152,7 @@ public static class CoveragePoints
         "one-way cut",
         "pre-vote refused",
         "preferred member with slow links stayed a follower",
+        "preferred member waited longer after its second crash",
         "process killed",
         "process paused",
         "event loop checked its inputs while applying",

@@ -111,6 +111,7 @@ internal sealed class SimulationRun : SimulatedWorld
         _slowLeader.CheckPolicy(converged);
         _largeFrames.Check(converged);
         new SmallMemoryFault(this, _membership).Check(converged);
+        new CrashingLeaderFault(this).Check(converged);
         RunUntilConverged();
         CheckConverged();
         _invariants.Model.CheckResponses();

@@ -95,6 +95,7 @@ public sealed partial class RaftNode
 
         if (message.Term > Term)
         {
+            _state.Incumbent = message is VoteRequest { IsTransfer: true } ? NodeId.None : _state.Incumbent;
             EnterTerm(message.Term);
         }
 

@@ -68,6 +68,7 @@ internal sealed class Follower(CoreState state) : Role(state)
         _leader = leader;
         _leaderContactMs = State.NowMs;
         State.LeaderSeenMs = State.NowMs;
+        State.Incumbent = leader;
         State.Election.Reset();
         return true;
     }
@@ -100,6 +101,7 @@ internal sealed class Follower(CoreState state) : Role(state)
                 break;
             case TimeoutNow when State.IsVoter && State.MayLead && !State.IsDiskStuck:
                 // The leader is waiting for this election, so skip the pre-vote and the election timeout (thesis §3.10).
+                State.Incumbent = NodeId.None;
                 return new Candidate(State, isTransfer: true);
         }
 

@@ -92,6 +92,10 @@ internal sealed class CoreState
     /// <summary>The last leadership transfer that this node started; null if there was none.</summary>
     public TransferAttempt? LastTransfer { get; set; }
 
+    /// <summary>The leader that this node has followed in this term; none once that leader transfers leadership. If the term ends without a transfer, the
+    /// leader has failed.</summary>
+    public NodeId Incumbent { get; set; }
+
     /// <summary>True once the process is about to stop.</summary>
     public bool IsDraining { get; set; }
 
@@ -140,6 +144,8 @@ internal sealed class CoreState
     public void RaiseTerm(long term)
     {
         Invariant.Check(term > Term, $"the term cannot change from {Term} to {term}");
+        RoundTrips.LeaderFailed(Incumbent);
+        Incumbent = NodeId.None;
         Persist(new HardState(term, NodeId.None));
     }
 

@@ -56,7 +56,15 @@ internal sealed class RoundTripMonitor(CoreState state)
 
     /// <summary>The latest report from the given voter; null if the voter is unreachable.</summary>
     public VoterHealthReport? ReportOf(NodeId voter) => Find(voter) is { } peer && IsReached(peer)
-        ? peer.Report with { BaselineMs = Lower(peer.Report.BaselineMs, peer.BaselineMs) } : null;
+        ? peer.Report with
+        {
+            BaselineMs = Lower(peer.Report.BaselineMs, peer.BaselineMs),
+            ReturnDelayMs = Math.Max(peer.Report.ReturnDelayMs, peer.Backoff.ReturnDelayMs),
+        }
+        : null;
+
+    /// <summary>Records that the given voter lost leadership without transferring it.</summary>
+    public void LeaderFailed(NodeId leader) => Find(leader)?.Backoff.SteppedDown(StepDownReason.NewerTerm);
 
     public void Tick()
     {
@@ -116,7 +124,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         if (before != _configuration && (before is null || !PlacementOf(before).SequenceEqual(PlacementOf(_configuration))))
         {
             // The voters, their zones or their priorities changed, so the old round trips may no longer apply. Reset the baselines.
-            _peers = state.IsVoter ? [.. _configuration.AllVoterIds.Where(id => id != state.Id).Select(id => new PeerRoundTripState(id))] : [];
+            _peers = state.IsVoter ? [.. _configuration.AllVoterIds.Where(id => id != state.Id).Select(id => new PeerRoundTripState(id, state))] : [];
             _samples.Clear();
             (AtLeastMs, AtMostMs, BaselineMs) = (-1, -1, -1);
         }
@@ -196,7 +204,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         return null;
     }
 
-    private sealed class PeerRoundTripState(NodeId id)
+    private sealed class PeerRoundTripState(NodeId id, CoreState state)
     {
         public NodeId Id { get; } = id;
 
@@ -210,5 +218,8 @@ internal sealed class RoundTripMonitor(CoreState state)
         /// <summary>The peer's baseline, which is the lowest round trip that it has reported. A peer forgets its baseline when it restarts, so this node keeps
         /// a copy.</summary>
         public long BaselineMs { get; set; } = -1;
+
+        /// <summary>The peer's backoff, as far as this node has seen it fail as leader. A peer that crashes forgets its own.</summary>
+        public LeadershipBackoff Backoff { get; } = new(state);
     }
 }

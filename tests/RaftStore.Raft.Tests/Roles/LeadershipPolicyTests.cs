@@ -133,6 +133,31 @@ public sealed class LeadershipPolicyTests
         Assert.Equal(1, Leader);
     }
 
+    [Theory]
+    [InlineData(true, new[] { 10, 20, 40 })]
+    [InlineData(false, new[] { 10, 10, 10 })]
+    public void Preferred_EndsWheneverItLeads_WaitsTwiceAsLongAfterEachCrash(bool crashes, int[] waitsInSeconds)
+    {
+        Start(3, preferred: 1);
+        foreach (int seconds in waitsInSeconds)
+        {
+            if (!crashes)
+            {
+                _cluster.Transfer(_cluster[1], NodeId.None);
+                _cluster.Run(Second);
+            }
+
+            _cluster.Crash(_cluster[1]);
+            _cluster.WaitForLeader();
+            _cluster.Restart(_cluster[1]);
+            long startMs = _cluster.NowMs;
+            _cluster.RunUntil(() => Leader == 1, Minute);
+
+            Assert.InRange(_cluster.NowMs - startMs, seconds * Second, (seconds + 5) * Second);
+            _cluster.Run(Second);
+        }
+    }
+
     [Fact]
     public void Preferred_AlwaysFarAway_LeadsAndStays()
     {
