@@ -21,16 +21,8 @@ internal sealed class Cell(TestCluster cluster) : IDisposable
         new() { RequestPut = new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease } };
 
     /// <summary>Writes any number of operations in one revision.</summary>
-    public Task<TxnResponse> WriteAsync(params IEnumerable<RequestOp> operations)
-    {
-        List<RequestOp> level = [.. operations];
-        while (level.Count > 20)
-        {
-            level = [.. level.Chunk(20).Select(some => new RequestOp { RequestTxn = new TxnRequest { Success = [.. some] } })];
-        }
-
-        return Client.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = level });
-    }
+    public Task<TxnResponse> WriteAsync(params IEnumerable<RequestOp> operations) =>
+        Client.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = Operations.Nest(operations) });
 
     public async Task<long> CountAsync(string prefix, long revision = 0) =>
         (await Client.ListAsync(prefix, request => request with { CountOnly = true, Revision = revision })).Count;

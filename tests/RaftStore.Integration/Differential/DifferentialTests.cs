@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Integration.Differential;
 
 /// <summary>Sends the same random calls to a real etcd and to a follower of three nodes, and compares all that comes back. <c>SEED</c> (default: random) and
@@ -19,7 +17,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
         using RealEtcd etcd = await RealEtcd.StartAsync();
         using TestCluster cluster = await TestCluster.StartAsync(3);
         using EtcdTransport theirs = new(etcd.Address, isGrpc), ours = new((await cluster.FollowersAsync())[0].ClientAddress, isGrpc);
-        (int first, int count) = (Setting("SEED") ?? Random.Shared.Next(1_000_000), Setting("SEQUENCES") ?? 40);
+        (int first, int count) = (Knobs.Seed, Knobs.Number("SEQUENCES") ?? 40);
         int responses = 0;
 
         List<(int Seed, string Difference)> differing = [];
@@ -49,8 +47,6 @@ public sealed class DifferentialTests(ITestOutputHelper output)
                 .Select(pair => $"etcd: {pair.First}\nRaftStore: {pair.Second}").FirstOrDefault();
         }
     }
-
-    private static int? Setting(string name) => Environment.GetEnvironmentVariable(name) is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
 
     /// <summary>Leaves out ever shorter runs of steps, as long as the stores still differ.</summary>
     private static async Task<(List<Step> Steps, string Difference)> ShrinkAsync(List<Step> steps, string difference, Func<List<Step>, Task<string?>> compare)

@@ -1,0 +1,66 @@
+namespace RaftStore.Integration.Costs;
+
+/// <summary>What a request is judged by. None is wall time, so a busy machine changes them little.</summary>
+internal enum Resource
+{
+    /// <summary>A node's CPU time.</summary>
+    Cpu,
+
+    /// <summary>A node's CPU time while one put of another account waits.</summary>
+    Blocking,
+
+    /// <summary>The bytes that a node allocates.</summary>
+    Allocation,
+
+    /// <summary>How far a node's resident memory rises.</summary>
+    Memory,
+}
+
+/// <summary>What one request took on the node that it strained most.</summary>
+/// <param name="Estimate">The node's estimate in keys; 0 if it has none, or refused the request for its cost.</param>
+/// <param name="Refusal">The node's error; null if it admitted the request.</param>
+internal sealed record Usage(long Estimate, string? Refusal, long RequestBytes, long ResponseBytes, double CpuMs, double BlockingMs, double AllocatedBytes,
+    long RisenBytes)
+{
+    /// <summary>A request may take this many times as much as its size explains.</summary>
+    public const int MaxFactor = 10;
+
+    /// <summary>The size of the smallest request, in keys. It covers the measurement's own requests, and a garbage collection.</summary>
+    private const int BaseKeys = 2000;
+
+    /// <summary>This many bytes of a request or a response count as one key. The shortest operation has about as many.</summary>
+    private const int BytesPerKey = 16;
+
+    private const int AllocatedBytesPerKey = 256;
+
+    /// <summary>The largest share of the budget that one request may take (docs/capacity.md).</summary>
+    private const long MaxRisenBytes = 68 << 20;
+
+    /// <summary>The share of its bound that the request used. Above 1, it is too expensive.</summary>
+    /// <param name="keyMs">The CPU time to delete one key of a range, on the same nodes.</param>
+    public double Score(Resource resource, Scenario scenario, double keyMs)
+    {
+        // Responses, lists and watches take turns with other requests, so they are no excuse for making a put wait.
+        long exclusive = BaseKeys + Estimate + (RequestBytes / BytesPerKey) + (scenario.Call == Call.RevokeLease ? scenario.LeasedKeys : 0);
+        long size = exclusive + (ResponseBytes / BytesPerKey) + UnlimitedKeys(scenario);
+        return resource switch
+        {
+            Resource.Cpu => CpuMs / keyMs / size / MaxFactor,
+            Resource.Blocking => BlockingMs / keyMs / exclusive / MaxFactor,
+            Resource.Allocation => AllocatedBytes / AllocatedBytesPerKey / size / MaxFactor,
+            Resource.Memory => (double)RisenBytes / MaxRisenBytes,
+            _ => throw new ArgumentOutOfRangeException(nameof(resource)),
+        };
+    }
+
+    public override string ToString() => $"estimate {Estimate}, {RequestBytes} B in, {ResponseBytes} B out: CPU {CpuMs:F0} ms, blocking {BlockingMs:F0} ms, "
+        + $"{AllocatedBytes / (1 << 20):F0} MiB allocated, memory +{RisenBytes >> 20} MiB{(Refusal is null ? "" : $", refused: {Refusal}")}";
+
+    /// <summary>The work that has no estimate by design (docs/overload.md): one pass of a list, and each change once for each watch that covers it.</summary>
+    private static long UnlimitedKeys(Scenario scenario) => scenario.Call switch
+    {
+        Call.List => scenario.History * scenario.RangeKeys / scenario.Keys,
+        Call.Watch => scenario.Has(Factor.InThePast) ? scenario[Factor.Watches] * scenario.History / scenario.Prefixes : 0,
+        _ => scenario.Has(Factor.WatchElsewhere) ? 0 : scenario[Factor.Watches] * scenario.Changes / scenario.Prefixes,
+    };
+}
