@@ -9,12 +9,18 @@
 #                 and targets that hang, die or fill up
 #   Cells         kvctl mirror under faults and with a million keys, and the
 #                 procedures of docs/cells.md
+#   Costs         searches for requests that cost more than their estimate, for
+#                 SEARCH_SECONDS=N (300) from SEED=N; SCENARIO=TEXT repeats one;
+#                 needs the native build, so it runs only if named
 #   Differential  random calls to etcd and to RaftStore must get equal responses;
 #                 SEED=N and SEQUENCES=N choose them
 #   Failover      leaders die, proxies restart, and links are reset under CPU
 #                 overload; OVERLOAD_SECONDS=N says for how long (60)
 #   Helm          installs the chart, and runs its pods in network namespaces;
 #                 needs root
+#   Hostile       hostile clients against three nearly full nodes in cgroups of
+#                 512 MiB, for HOSTILE_SECONDS=N (1800); needs root, the native
+#                 build and an idle machine, so it runs only if named
 #   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager
 #   Packages      packs the libraries, builds programs from the packages alone,
 #                 also for .NET 8, and runs the sample with Aspire
@@ -35,8 +41,9 @@
 # which needs micromamba, and etcd and Prometheus from Debian unstable; all go
 # into .build/tools. As root on Debian, apt-get installs the small tools.
 # A test whose program is still missing is skipped, and says so.
-# RAFTSTORE=PATH runs another build of the server in Helm, Kubernetes, Pods
-# and Zones.
+# RAFTSTORE=PATH runs another build of the server in Costs, Helm, Hostile,
+# Kubernetes, Pods and Zones. For Costs and Hostile, the default is to make the
+# native build with scripts/native.sh.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -48,15 +55,15 @@ export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/helm/bin:$too
 filter=
 for suite; do
   case $suite in
-    Backups | Cells | Dashboard | Differential | Failover | Helm | Install | Kubernetes | Monitoring | Packages | Pods | Upgrade | Zones)
+    Backups | Cells | Costs | Dashboard | Differential | Failover | Helm | Hostile | Install | Kubernetes | Monitoring | Packages | Pods | Upgrade | Zones)
       filter+="|FullyQualifiedName~Integration.$suite."
       ;;
     -h | --help)
       usage
       exit 0
       ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Cells, Dashboard, Differential, Failover, Helm, Install, Kubernetes, Monitoring," \
-      "Packages, Pods, Upgrade, Zones." ;;
+    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Cells, Costs, Dashboard, Differential, Failover, Helm, Hostile, Install," \
+      "Kubernetes, Monitoring, Packages, Pods, Upgrade, Zones." ;;
   esac
 done
 
@@ -169,8 +176,15 @@ if [[ $* == *Packages* ]]; then
   DIST=$BUILD_DIR/packages scripts/package.sh --libraries >/dev/null
 fi
 
+# The JIT compiler's CPU time and memory would hide what these suites measure.
+if [[ $* =~ Costs|Hostile && -z ${RAFTSTORE:-} ]]; then
+  scripts/native.sh
+  RAFTSTORE=$(native_dir "$(host_arch)")/raftstore
+  export RAFTSTORE
+fi
+
 say "Building …"
 with_build_lock dotnet_build tests/RaftStore.Integration -c Release >&2
 ! has_current_etcd || etcd --version | sed -n 1p
 exec dotnet test tests/RaftStore.Integration/bin/Release/net10.0/RaftStore.Integration.dll --nologo --filter "${filter#|}" \
-  --logger "console;verbosity=detailed"
+  --logger "console;verbosity=detailed" -- xUnit.ShowLiveOutput=true
