@@ -22,6 +22,7 @@ internal static partial class Program
     private const int SecondSignalExitCode = 128 + 15;
 
     private static bool _logsJson;
+    private static bool _isOutOfMemory;
 
     /// <returns>An exit code; <c>raftstore --help</c> lists them.</returns>
     private static async Task<int> Main(string[] args)
@@ -30,6 +31,7 @@ internal static partial class Program
         // without any allocation, but not for every thread.
         ExceptionHandling.SetUnhandledExceptionHandler(ExitUnhandled);
         AppDomain.CurrentDomain.UnhandledException += (_, unhandled) => ExitUnhandled((Exception)unhandled.ExceptionObject);
+        AppDomain.CurrentDomain.FirstChanceException += ExitIfOutOfMemory;
 
         // A SIGHUP (reload) during startup must not end the process.
         using var ignoreHangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
@@ -140,6 +142,17 @@ internal static partial class Program
         catch (Exception e) when (e is SocketException or ArgumentException)
         {
             ConsoleLog.NotifyFailed(log, path, e.Message);
+        }
+    }
+
+    /// <summary>Ends the process as soon as memory runs out, before any handler sees the exception. Kestrel, gRPC and every task catch all exceptions, and a
+    /// node that goes on without one of their loops looks alive but does not respond.</summary>
+    private static void ExitIfOutOfMemory(object? sender, FirstChanceExceptionEventArgs thrown)
+    {
+        // Exiting may run out of memory too, which calls this method again.
+        if (thrown.Exception is OutOfMemoryException && !Interlocked.Exchange(ref _isOutOfMemory, true))
+        {
+            ExitNow(thrown.Exception, isUnhandled: true);
         }
     }
 

@@ -137,6 +137,20 @@ public sealed class ProgramTests : IDisposable
     }
 
     [Fact]
+    public async Task Request_RunsOutOfMemory_Exits5()
+    {
+        // The budget is far above the heap's limit, so it admits a body whose buffer does not fit.
+        using RaftStoreProcess process = await StartReadyAsync(heapLimitBytes: 32 << 20);
+        using HttpClient client = new() { BaseAddress = new Uri($"http://127.0.0.1:{_port}") };
+        using StringContent larger = new("""{"valueBytesMax":16777216}""", System.Text.Encoding.UTF8, "application/json");
+        await TestServer.UntilAsync(async () => (await client.PatchAsync("/v1/cluster/settings", larger)).IsSuccessStatusCode, "the limit is raised");
+
+        await Assert.ThrowsAsync<HttpRequestException>(() => client.PutAsync("/v1/kv/k", new ByteArrayContent(new byte[16 << 20])));
+
+        Assert.Equal(5, await process.ExitAsync());
+    }
+
+    [Fact]
     public async Task Terminate_Twice_ExitsAtOnce()
     {
         using RaftStoreProcess process = await StartReadyAsync();
@@ -165,11 +179,11 @@ public sealed class ProgramTests : IDisposable
         return client;
     }
 
-    private async Task<RaftStoreProcess> StartReadyAsync()
+    private async Task<RaftStoreProcess> StartReadyAsync(long heapLimitBytes = 0)
     {
-        RaftStoreProcess process = RaftStoreProcess.Start(
+        RaftStoreProcess process = RaftStoreProcess.Start(heapLimitBytes,
             "--data", Data, "--listen", $"http://127.0.0.1:{_port}", "--peer-listen", "127.0.0.1:0", "--heartbeat-interval", "15ms", "--election-timeout-min",
-                "150ms");
+            "150ms", "--max-memory", "1GiB");
         using HttpClient client = new();
         await TestServer.UntilAsync(
             async () =>

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
 
@@ -14,7 +15,7 @@ internal sealed partial class RaftStoreProcess : IDisposable
     private readonly StringBuilder _output = new();
     private readonly StringBuilder _errors = new();
 
-    private RaftStoreProcess(IEnumerable<string> arguments)
+    private RaftStoreProcess(IEnumerable<string> arguments, long heapLimitBytes = 0)
     {
         ProcessStartInfo start = new("dotnet", [Path.Combine(AppContext.BaseDirectory, "raftstore.dll"), .. arguments])
         {
@@ -22,6 +23,11 @@ internal sealed partial class RaftStoreProcess : IDisposable
             RedirectStandardError = true
         };
         start.Environment.Remove("RAFTSTORE_UPDATE_REFERENCE"); // The program would refuse it as an unknown setting.
+        if (heapLimitBytes > 0)
+        {
+            start.Environment["DOTNET_GCHeapHardLimit"] = heapLimitBytes.ToString("x", CultureInfo.InvariantCulture);
+        }
+
         _process = Process.Start(start)!;
         _process.OutputDataReceived += (_, line) => Add(_output, line.Data);
         _process.ErrorDataReceived += (_, line) => Add(_errors, line.Data);
@@ -34,6 +40,8 @@ internal sealed partial class RaftStoreProcess : IDisposable
     public string Errors => Read(_errors);
 
     public static RaftStoreProcess Start(params string[] arguments) => new(arguments);
+
+    public static RaftStoreProcess Start(long heapLimitBytes, params string[] arguments) => new(arguments, heapLimitBytes);
 
     /// <summary>Runs it until it refuses to start. No refusal prints a stack trace.</summary>
     public static async Task<(int ExitCode, string Errors)> RunAsync(params string[] arguments)
