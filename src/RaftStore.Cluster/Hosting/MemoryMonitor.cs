@@ -62,6 +62,7 @@ internal sealed class MemoryMonitor : IDisposable
     private void Check()
     {
         long storeBytes = _replica.StoreMemoryBytes;
+        _budget.ReportStore(storeBytes);
         WarnIfTooSmall();
         CollectIfDue(storeBytes);
         _liveHeapBytes = Math.Min(_liveHeapBytes, GC.GetTotalMemory(forceFullCollection: false));

@@ -62,7 +62,7 @@ internal sealed class NodeHost : IAsyncDisposable
     public NodeHost(ServerSettings settings, ILoggerFactory loggers, Action<Exception> onFatal)
     {
         _settings = settings;
-        Budget = new MemoryBudget(settings.MaxMemoryBytes);
+        Budget = new MemoryBudget(settings.MaxMemoryBytes, TimeProvider.System);
         _onFatal = onFatal;
         _log = loggers.CreateLogger<NodeHost>();
         _progress = new StartupProgress(_log);

@@ -16,9 +16,6 @@ internal sealed class ClientConnections
     /// all connections together are limited by <see cref="Cluster.Limits.MemoryBudget.Streams"/>.</summary>
     private const int MemoryBytesPerStream = 512 << 10;
 
-    /// <summary>The memory used by a connection with an unfinished request. All connections together may use up to 1/8 of the node's memory.</summary>
-    private const int ConnectionBytes = 24 << 10;
-
     /// <summary>The maximum number of connections to <c>--metrics-listen</c>. Metrics connections do not count against the limit on client
     /// connections.</summary>
     private const int MaxMetricsConnections = 32;
@@ -27,31 +24,29 @@ internal sealed class ClientConnections
     private readonly ClientLimits _clients;
     private readonly ServerSettings _settings;
     private readonly ILogger _log;
-    private readonly SlowClientLimiter _slowClients;
+    private readonly int _maxByFiles;
     private readonly ConnectionLimiter _metricsLimiter;
 
     /// <summary>Derives the limits from the settings, the memory, and the number of files that the process may open.</summary>
     public ClientConnections(NodeService node, ClientLimits clients, ServerSettings settings, ILoggerFactory loggers)
     {
         (_node, _clients, _settings, _log) = (node, clients, settings, loggers.CreateLogger("RaftStore.Http"));
-        _slowClients = new SlowClientLimiter(SlowClientLimiter.MaxPermitsFor(settings.MaxMemoryBytes));
         MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / MemoryBytesPerStream, 512, 16 << 10);
-        int wanted = (int)Math.Min(settings.MaxConnections, settings.MaxMemoryBytes / 8 / ConnectionBytes);
-        int limit = OpenFileLimit.MaxConnections(wanted, OpenFileLimit.Count(), OpenFileLimit.Limits());
-        (LimitedBy, string source) = limit < wanted ? ("open-files", "the limit on open files, ulimit -n")
-            : wanted < settings.MaxConnections ? ("max-memory", "--max-memory") : ("connection-limit", "--connection-limit");
+        _maxByFiles = OpenFileLimit.MaxConnections(settings.MaxConnections, OpenFileLimit.Count(), OpenFileLimit.Limits());
 
         // Kestrel's connection limit applies to each --listen address separately. Use one limit for all addresses instead, because they share the process's
         // memory and file descriptors.
-        Limiter = new ConnectionLimiter(limit, source, _log);
-        _metricsLimiter = new ConnectionLimiter(MaxMetricsConnections, "on --metrics-listen", _log);
+        (Limiter, _metricsLimiter) = (new(_log), new(_log));
+        _metricsLimiter.Resize(MaxMetricsConnections, "on --metrics-listen");
+        node.Budget.Resized += Resize;
+        Resize();
     }
 
     /// <summary>Counts the connections to <c>--listen</c>.</summary>
     public ConnectionLimiter Limiter { get; }
 
     /// <summary>The name of the limit that <see cref="Limiter"/> enforces: <c>open-files</c>, <c>max-memory</c> or <c>connection-limit</c>.</summary>
-    public string LimitedBy { get; }
+    public string LimitedBy { get; private set; } = "";
 
     /// <summary>The maximum number of concurrent requests on an HTTP/2 connection. A gRPC client typically uses a single connection, so the per-connection
     /// limit is also the limit for the whole client.</summary>
@@ -83,6 +78,14 @@ internal sealed class ClientConnections
 
     private static IPAddress AddressOf(ConnectionContext connection) => (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
 
+    private void Resize()
+    {
+        int limit = (int)Math.Min(_maxByFiles, _node.Budget.MaxConnections);
+        (LimitedBy, string source) = limit < _maxByFiles ? ("max-memory", "--max-memory")
+            : limit < _settings.MaxConnections ? ("open-files", "the limit on open files, ulimit -n") : ("connection-limit", "--connection-limit");
+        Limiter.Resize(limit, source);
+    }
+
     private CancellationTokenRegistration AbortOnFailure(ConnectionContext connection) =>
         _node.Failed.UnsafeRegister(static state => ((ConnectionContext)state!).Abort(), connection);
 
@@ -96,7 +99,7 @@ internal sealed class ClientConnections
 
     private async Task AdmitAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        IDisposable? ofClient = ClientPipeWriter.Attach(connection, _slowClients, _clients, _node.Clients);
+        IDisposable? ofClient = ClientPipeWriter.Attach(connection, _node.Budget.SendBuffers, _clients, _node.Clients);
         using ConnectionPermits permits = new(ofClient is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)), ofClient);
         if (ofClient is null)
         {

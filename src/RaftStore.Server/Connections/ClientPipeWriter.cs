@@ -1,33 +1,30 @@
 using System.Net;
-using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Connections.Features;
 using RaftStore.Cluster.Limits;
 using RaftStore.Node.Threads;
 using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Writes the responses of one connection. When the buffer is full and the server must wait for the client, the connection takes a permit from the
-/// <see cref="SlowClientLimiter"/>. If no permit is free, the connection is closed.</summary>
+/// <summary>Writes the responses of one connection. When the buffer is full and the server must wait for the client, the connection takes a permit from
+/// <see cref="MemoryBudget.SendBuffers"/>. If it gets none, the connection is closed.</summary>
 internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
 {
+    /// <summary>The most memory that a waiting connection holds: Kestrel's 64 KiB buffer, 64 KiB for the next write, and other overhead.</summary>
+    public const int BufferBytes = 160 << 10;
+
     private readonly ConnectionContext _connection;
     private readonly IDuplexPipe _transport;
-    private readonly SlowClientLimiter _slowClients;
+    private readonly MemoryLimiter _buffers;
     private readonly ClientByteCounter? _meter;
+    private ClientId _client;
     private long _unsent;
-    private bool _hasShortTimeout;
 
-    private ClientPipeWriter(ConnectionContext connection, SlowClientLimiter slowClients, ClientByteCounter? meter, ActiveClientCounter recent)
+    private ClientPipeWriter(ConnectionContext connection, ClientId client, MemoryLimiter buffers, ClientByteCounter? meter, ActiveClientCounter recent)
     {
-        _meter = meter;
-        _connection = connection;
-        _transport = connection.Transport;
-        _slowClients = slowClients;
+        (_connection, _transport, _client, _buffers, _meter) = (connection, connection.Transport, client, buffers, meter);
         Input = new ClientPipeReader(_transport.Input, meter, recent);
-        Client = (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
     }
 
     /// <inheritdoc/>
@@ -36,17 +33,11 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
     /// <inheritdoc/>
     public PipeWriter Output => this;
 
-    /// <summary>The client's address.</summary>
-    public IPAddress Client { get; }
-
-    /// <summary>The connection's byte counter; null if clients have no byte limit.</summary>
-    public ClientByteCounter? Meter => _meter;
+    /// <summary>The last account that used the connection, or else the connection's address.</summary>
+    public object Client => _client;
 
     /// <summary>The total number of bytes sent on the connection.</summary>
     public long SentBytes { get; private set; }
-
-    /// <summary>True if the <see cref="SlowClientLimiter"/> has a free permit for this client.</summary>
-    public bool HasCapacity => _slowClients.HasCapacity(Client);
 
     /// <inheritdoc/>
     public override bool CanGetUnflushedBytes => _transport.Output.CanGetUnflushedBytes;
@@ -57,11 +48,11 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
     /// <summary>Inserts a <see cref="ClientPipeWriter"/> between a new connection and Kestrel.</summary>
     /// <returns>A permit that counts against the client's connection limit; null if the client has reached that limit. Dispose of the permit when the
     /// connection ends.</returns>
-    public static IDisposable? Attach(ConnectionContext connection, SlowClientLimiter slowClients, ClientLimits limits, ActiveClientCounter recent)
+    public static IDisposable? Attach(ConnectionContext connection, MemoryLimiter buffers, ClientLimits limits, ActiveClientCounter recent)
     {
         ClientId client = ClientId.OfAddress((connection.RemoteEndPoint as IPEndPoint)?.Address);
         ClientByteCounter? meter = limits.CountsBytes ? new ClientByteCounter(limits, client) : null;
-        ClientPipeWriter output = new(connection, slowClients, meter, recent);
+        ClientPipeWriter output = new(connection, client, buffers, meter, recent);
         connection.Transport = output;
         connection.Features.Set(output);
         return limits.TakeConnection(client);
@@ -71,23 +62,24 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
     /// <remarks>The connection is aborted on the thread pool, because Kestrel holds a lock while it flushes.</remarks>
     public void Evict() => ThreadPool.UnsafeQueueUserWorkItem(static connection => connection.Abort(), _connection, preferLocal: false);
 
-    /// <summary>Lowers the connection's stall timeout to <see cref="ClientSocketOptions.ShortStallTimeout"/>. Not thread-safe.</summary>
-    public void ShortenTimeout()
+    /// <summary>Records who sends a request. An account stays on record, or it could get a second share of memory by leaving out its credentials.</summary>
+    public void NoteClient(ClientId client)
     {
-        if (_hasShortTimeout || _connection.Features.Get<IConnectionSocketFeature>() is not { } feature)
+        _meter?.Client = client;
+        _client = client.Account == 0 ? _client : client;
+    }
+
+    /// <summary>True if the connection would get a permit to wait for its client.</summary>
+    public bool CanWait()
+    {
+        // A quarter of the capacity always has room, so most responses need no lock.
+        if (_buffers.UsedBytes + BufferBytes <= _buffers.CapacityBytes / 4)
         {
-            return;
+            return true;
         }
 
-        _hasShortTimeout = true;
-        try
-        {
-            ClientSocketOptions.SetStallTimeout(feature.Socket, ClientSocketOptions.ShortStallTimeout);
-        }
-        catch (Exception e) when (e is SocketException or ObjectDisposedException)
-        {
-            // The connection has just closed, so it needs no timeout.
-        }
+        using MemoryLimiter.Permit? permit = _buffers.TryAcquire(this, BufferBytes);
+        return permit is not null;
     }
 
     /// <inheritdoc/>
@@ -125,19 +117,12 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<FlushResult> WaitAsync(ValueTask<FlushResult> sending)
     {
-        if (!_slowClients.TryEnter(this))
+        using MemoryLimiter.Permit? permit = _buffers.TryAcquire(this, BufferBytes);
+        if (permit is null)
         {
             Evict();
-            return await sending;
         }
 
-        try
-        {
-            return await sending;
-        }
-        finally
-        {
-            _slowClients.Leave(this);
-        }
+        return await sending;
     }
 }

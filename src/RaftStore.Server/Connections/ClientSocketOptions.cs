@@ -14,9 +14,6 @@ internal static class ClientSocketOptions
     /// window reopens more often, because packets are smaller.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(20);
 
-    /// <summary>The stall timeout while there are many slow connections. A client that reads a steady 30 kB/s stays within this timeout.</summary>
-    public static readonly TimeSpan ShortStallTimeout = TimeSpan.FromSeconds(5);
-
     /// <summary>How much unsent data the kernel may buffer. The kernel's default is 4 MiB per connection. The send buffer is kept small, so that a slow client
     /// is not mistaken for a stalled client. With a 128 KiB send buffer, a slow client appeared to be stalled for 22.8 s at a time.</summary>
     private const int MaxUnsentBytes = 32 << 10;

@@ -7,9 +7,7 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Limits the number of connections, and shares them fairly. When the limit is reached, a new connection evicts a connection from the address with the
 /// most connections. Eviction ensures that a client that leaks connections cannot lock out health probes or other clients. Thread-safe.</summary>
-/// <param name="limit">The maximum number of connections.</param>
-/// <param name="source">Names the setting or resource that determines the limit, for log messages.</param>
-internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
+internal sealed class ConnectionLimiter(ILogger log)
 {
     /// <summary>How long a connection must be idle before a new connection from the same address may evict it, in milliseconds.</summary>
     private const int MinIdleMs = 1000;
@@ -18,15 +16,35 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
     private readonly Dictionary<IPAddress, HashSet<ConnectionSlot>> _byAddress = [];
     private readonly LogThrottle _warnings = new(intervalMs: 10_000);
     private long _closedCount;
+    private string _source = "";
 
     /// <summary>The maximum number of connections.</summary>
-    public int Limit => limit;
+    public int Limit { get; private set; }
 
     /// <summary>The number of open connections.</summary>
     public int Count { get; private set; }
 
     /// <summary>How many connections were refused or evicted.</summary>
     public long ClosedCount => Interlocked.Read(ref _closedCount);
+
+    /// <summary>Sets the limit, and closes the connections that exceed it.</summary>
+    /// <param name="limit">The maximum number of connections; at least 1.</param>
+    /// <param name="source">Names the setting or resource that determines the limit, for log messages.</param>
+    public void Resize(int limit, string source)
+    {
+        List<ConnectionSlot> excess = [];
+        lock (_gate)
+        {
+            (Limit, _source) = (limit, source);
+            while (Count > limit)
+            {
+                excess.Add(FindVictim(out _));
+                Release(excess[^1]);
+            }
+        }
+
+        excess.ForEach(slot => slot.Abort());
+    }
 
     /// <summary>Counts a connection until the result is disposed of.</summary>
     /// <returns>Null if the connection is refused.</returns>
@@ -36,12 +54,10 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
         ConnectionSlot slot = new(this, address, connection);
         lock (_gate)
         {
-            if (Count == limit)
+            if (Count == Limit)
             {
-                (IPAddress greediest, HashSet<ConnectionSlot> slots) = _byAddress.MaxBy(held => held.Value.Count);
-                NoteLimit(source, limit, greediest, slots.Count);
-                replaced = slots.MinBy(held => (held.IsBusy, held.UsedMs))!;
-                bool isFair = slots.Count > (_byAddress.GetValueOrDefault(address)?.Count ?? 0) + 1;
+                replaced = FindVictim(out int mostCount);
+                bool isFair = mostCount > (_byAddress.GetValueOrDefault(address)?.Count ?? 0) + 1;
                 if (!isFair && (replaced.IsBusy || Environment.TickCount64 - replaced.UsedMs < MinIdleMs))
                 {
                     return null;
@@ -68,6 +84,15 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
         {
             ClientLog.ConnectionLimit(log, limitCount, limitSource, address, held, closed);
         }
+    }
+
+    /// <summary>Finds the longest-idle connection of the address with the most connections.</summary>
+    private ConnectionSlot FindVictim(out int mostCount)
+    {
+        (IPAddress greediest, HashSet<ConnectionSlot> slots) = _byAddress.MaxBy(held => held.Value.Count);
+        mostCount = slots.Count;
+        NoteLimit(_source, Limit, greediest, mostCount);
+        return slots.MinBy(held => (held.IsBusy, held.UsedMs))!;
     }
 
     private void Release(ConnectionSlot slot)

@@ -26,16 +26,6 @@ internal static class ServerApp
     private const int MaxRequestHeaderBytes = 32 << 10;
     private const int MaxRequestHeaders = 100;
 
-    /// <summary>How many bytes Kestrel may read ahead on a connection while it serves a request. This includes pipelined requests.</summary>
-    private const int MaxReadAheadBytes = 16 << 10;
-
-    /// <summary>The minimum read-ahead, which is the size of one Kestrel buffer.</summary>
-    private const int MinReadAheadBytes = 4 << 10;
-
-    /// <summary>Kestrel's read buffer is sized so that this many unfinished requests fit into 1/16 of the node's memory. Only a node with little memory needs a
-    /// smaller read buffer.</summary>
-    private const int UnfinishedRequests = 2000;
-
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>If a body or a response is transferred more slowly than this, the server aborts it after a grace period.</summary>
@@ -56,7 +46,7 @@ internal static class ServerApp
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
             sockets.CreateBoundListenSocket = ClientSocketOptions.Listen;
-            sockets.MaxReadBufferSize = ReadAheadBytesFor(settings.MaxMemoryBytes);
+            sockets.MaxReadBufferSize = host.Budget.ReadAheadBytes;
 
             // Requests run on the thread that completes the socket operation. Inline scheduling is safe in any host, because no handler blocks.
             sockets.UnsafePreferInlineScheduling = true;
@@ -64,6 +54,7 @@ internal static class ServerApp
         builder.WebHost.UseUrls([.. settings.Listen, .. settings.MetricsListen]);
         builder.Services.AddSingleton(settings);
         builder.Services.AddSingleton(host);
+        builder.Services.AddSingleton(host.Budget);
         builder.Services.AddSingleton<IHostLifetime, EmbeddedHostLifetime>();
         builder.Services.AddSingleton<ClientConnections>();
         AddServices(builder.Services, settings, loggers);
@@ -108,8 +99,6 @@ internal static class ServerApp
             services.AddSingleton(_ => new AuditLog(audit, settings.Name, loggers.CreateLogger("RaftStore.Audit")));
         }
     }
-
-    private static long ReadAheadBytesFor(long memoryBytes) => Math.Clamp(memoryBytes / 16 / UnfinishedRequests, MinReadAheadBytes, MaxReadAheadBytes);
 
     private static void ConfigureKestrel(KestrelServerOptions kestrel, ServerSettings settings)
     {

@@ -63,11 +63,7 @@ internal sealed class AccessControlMiddleware(
     private static ClientId ClientOf(HttpContext context, Caller caller)
     {
         ClientId client = ClientId.Of(caller);
-        if (context.Features.Get<ClientPipeWriter>()?.Meter is { } meter)
-        {
-            meter.Client = client;
-        }
-
+        context.Features.Get<ClientPipeWriter>()?.NoteClient(client);
         return client;
     }
 

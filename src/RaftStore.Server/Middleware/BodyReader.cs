@@ -1,25 +1,30 @@
+using System.Numerics;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Http.Features;
+using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Reads the bodies of all requests. Each endpoint sets its own limit (<see cref="EndpointPolicy.BodyLimit"/>); all endpoints share the memory for
-/// bodies that are still arriving.</summary>
-internal sealed class BodyReader(ServerSettings settings, NodeService node) : IDisposable
+/// <summary>Reads the bodies of all requests. Each endpoint sets its own limit (<see cref="EndpointPolicy.BodyLimit"/>); all endpoints share
+/// <see cref="MemoryBudget.Requests"/>.</summary>
+internal sealed class BodyReader(ServerSettings settings, MemoryBudget budget)
 {
+    /// <summary>This many bytes of a body must arrive within each <see cref="ReadTimeout"/>.</summary>
+    private const int StepBytes = 4 << 10;
+
+    /// <summary>Kestrel's minimum data rate is not enough, because it is averaged from the start of the request. A client could send almost a whole megabyte at
+    /// once and then stall for 15 minutes.</summary>
+    private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>How long a body waits for memory. That is long enough to evict stalled bodies. A longer wait would hold up the other streams of an HTTP/2
+    /// connection, which share one flow-control window.</summary>
+    private static readonly TimeSpan MemoryTimeout = TimeSpan.FromSeconds(1);
+
     /// <summary>How long to wait before aborting a connection. The wait lets the error response reach the client.</summary>
     private static readonly TimeSpan AbortDelay = TimeSpan.FromMilliseconds(100);
 
-    private readonly RequestBodyBudget _arriving = new(RequestBodyBudget.MaxBytesFor(node.Budget.TotalBytes), TimeProvider.System, () => node.IsHeapNearLimit);
-
-    /// <summary>The total bytes of all partly received bodies.</summary>
-    public long ArrivingBytes => _arriving.Bytes;
-
-    /// <summary>Creates a buffer for a request body.</summary>
-    public BodyBuffer NewBuffer() => new(_arriving);
-
-    /// <inheritdoc/>
-    public void Dispose() => _arriving.Dispose();
+    private static readonly Problem TimedOut =
+        new(ProblemType.RequestTimeout, $"The value stopped arriving: less than {StepBytes} bytes came in {ReadTimeout.TotalSeconds} s.");
 
     /// <summary>Reads a whole JSON document, without parsing it.</summary>
     /// <returns>Null if <paramref name="body"/> holds the document; otherwise the error to respond with.</returns>
@@ -58,36 +63,71 @@ internal sealed class BodyReader(ServerSettings settings, NodeService node) : ID
         }
 
         PipeReader reader = http.BodyReader;
-        body.Begin(prefixBytes, reader, context.Connection.RemoteIpAddress);
+        body.Begin(prefixBytes);
         while (true)
         {
-            ReadResult result = await reader.ReadBodyAsync();
-            ReadOnlySequence<byte> bytes = result.Buffer;
-            Problem? tooLong = await policy.BodyLimit(body.Length + bytes.Length);
-            bool taken = tooLong is null && !result.IsCanceled && body.TryAppend(bytes, result.IsCompleted);
-            for (int retry = 0; tooLong is null && !taken && body.Arrival.AbortReason is null && retry < RequestBodyBudget.MaxRetries; retry++)
+            ReadResult read = await reader.ReadBodyAsync();
+            ReadOnlySequence<byte> bytes = read.Buffer;
+            if (bytes.Length > MemoryBudget.FreeBytes)
             {
-                await _arriving.WaitForRetryAsync();
-                taken = body.TryAppend(bytes, result.IsCompleted);
+                return await ReadLongAsync(context, policy, body, read);
             }
 
-            reader.AdvanceTo(bytes.End);
-            if (tooLong is not null)
+            if (await policy.BodyLimit(bytes.Length) is var tooLong && (tooLong is not null || read.IsCompleted))
             {
+                body.Append(bytes, (int)bytes.Length);
+                reader.AdvanceTo(bytes.End);
                 return tooLong;
             }
 
-            if (!taken)
+            // A few bytes can stay in the connection's buffer. Kestrel's minimum data rate limits how long.
+            reader.AdvanceTo(bytes.Start, bytes.End);
+        }
+    }
+
+    /// <summary>Reads a long body. It gets a permit for its announced length before it gets a buffer.</summary>
+    private async ValueTask<Problem?> ReadLongAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body, ReadResult read)
+    {
+        PipeReader reader = context.Request.BodyReader;
+        RequestMemory memory = new(budget.Requests, context, reader);
+        using ITimer timeout = budget.Time.CreateTimer(_ => memory.Abort(TimedOut), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        for (long nextStepBytes = 0; ;)
+        {
+            long length = memory.SentBytes = body.Length + read.Buffer.Length;
+            long capacityBytes = context.Request.ContentLength ?? (long)BitOperations.RoundUpToPowerOf2((ulong)length);
+            Problem? tooLong = await policy.BodyLimit(length);
+            Problem? refused = tooLong ?? memory.AbortReason ?? (await memory.HoldAsync(capacityBytes, MemoryTimeout) ? null : RequestMemory.NoMemory);
+            if (refused is null)
+            {
+                body.Append(read.Buffer, (int)capacityBytes);
+            }
+            else if (tooLong is null)
             {
                 // Close the connection, so that the server does not wait five more seconds for the rest of the body, which may never arrive.
                 context.Response.Headers.Connection = "close";
                 context.Response.OnCompleted(AbortSoonAsync, context);
-                return body.Arrival.AbortReason ?? new Problem(ProblemType.Overloaded, "Too many long values are arriving at once. Try again later.");
             }
 
-            if (result.IsCompleted)
+            reader.AdvanceTo(read.Buffer.End);
+            if (refused is not null || read.IsCompleted)
             {
-                return null;
+                return refused;
+            }
+
+            if (length >= nextStepBytes)
+            {
+                nextStepBytes = length + StepBytes;
+                timeout.Change(ReadTimeout, ReadTimeout);
+            }
+
+            memory.WaitsForClient = true;
+            try
+            {
+                read = await reader.ReadBodyAsync();
+            }
+            finally
+            {
+                memory.WaitsForClient = false;
             }
         }
     }

@@ -16,22 +16,38 @@ internal static class ResponseMemoryLimiter
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
+    private static readonly Problem TooLarge = new(ProblemType.RangeTooLarge,
+        "The response does not fit into this node's memory budget (--max-memory). Read in pages, in the order of keys.");
+
     /// <summary>The owner that is charged for a request's memory: the request's connection.</summary>
     public static object OwnerOf(HttpContext context) => context.Features.Get<ClientPipeWriter>() ?? (object)context.Connection;
 
+    /// <summary>Checks whether a long response may begin: its connection must be able to get a send buffer.</summary>
+    /// <returns>Null, or the error to respond with. The connection is closed after the error.</returns>
+    public static Problem? CheckSendBuffer(this HttpContext context)
+    {
+        if (context.Features.Get<ClientPipeWriter>()?.CanWait() != false)
+        {
+            return null;
+        }
+
+        context.Response.Headers.Connection = "close";
+        return new Problem(ProblemType.Overloaded, "This client has too many unread responses. Read those first, or try again later.");
+    }
+
     /// <summary>Reserves memory for a response before the response is built, and waits if necessary.</summary>
     /// <returns>Null, or the error to respond with.</returns>
-    public static async ValueTask<Problem?> HoldAsync(this MemoryLimiter responses, HttpContext context, long bytes) => bytes == 0
-        ? null : Keep(responses, context, bytes, await responses.AcquireAsync(OwnerOf(context), bytes, Timeout, context.RequestAborted));
+    public static async ValueTask<Problem?> HoldAsync(this MemoryLimiter responses, HttpContext context, long bytes) => bytes == 0 ? null
+        : bytes > responses.MaxPermitBytes ? TooLarge : Keep(context, await responses.AcquireAsync(OwnerOf(context), bytes, Timeout, context.RequestAborted));
 
     /// <summary>Charges already allocated response memory to the budget. If the budget is exhausted, the request fails at once, because waiting would keep the
     /// allocated memory in use.</summary>
     /// <returns>Null, or the error to respond with.</returns>
     public static Problem? HoldOrRefuse(this MemoryLimiter responses, HttpContext context, long bytes)
-        => Keep(responses, context, bytes, responses.TryAcquire(OwnerOf(context), bytes));
+        => bytes > responses.MaxPermitBytes ? TooLarge : Keep(context, responses.TryAcquire(OwnerOf(context), bytes));
 
     /// <summary>The memory to reserve for streaming items over the HTTP API. A response with only short items needs no reservation, because
-    /// <see cref="SlowClientLimiter"/> already limits the memory of connection buffers.</summary>
+    /// <see cref="MemoryBudget.SendBuffers"/> already limits the memory of connection buffers.</summary>
     public static long BytesFor(int longestItemBytes) => longestItemBytes > ChunkBytes ? longestItemBytes : 0;
 
     /// <summary>Measures the page that a cursor will return, without copying values. Resets the cursor afterwards.</summary>
@@ -72,9 +88,9 @@ internal static class ResponseMemoryLimiter
 
     /// <summary>Waits for the request's turn (fair queuing) before a large JSON body is parsed. Parsing a large body is CPU-intensive, so it takes turns with
     /// other expensive work, such as long range scans.</summary>
-    /// <returns>Null, or the error to respond with. While the request waits, its body counts against the memory limit for queued requests.</returns>
+    /// <returns>Null, or the error to respond with.</returns>
     public static ValueTask<Problem?> WaitToParseAsync(this ApiRequest request, int bodyBytes) =>
-        bodyBytes > ChunkBytes && request.Fairness is { } fairness ? fairness.FirstTimeSliceAsync(request.Call, bodyBytes) : default;
+        bodyBytes > ChunkBytes && request.Fairness is { } fairness ? fairness.FirstTimeSliceAsync(request.Call) : default;
 
     private static async ValueTask<bool> FlushAndYieldAsync(HttpResponse response)
     {
@@ -85,7 +101,7 @@ internal static class ResponseMemoryLimiter
 
     private static async ValueTask<bool> FlushAsync(PipeWriter writer) => !(await writer.FlushAsync()).IsCompleted;
 
-    private static Problem? Keep(MemoryLimiter responses, HttpContext context, long bytes, MemoryLimiter.Permit? permit)
+    private static Problem? Keep(HttpContext context, MemoryLimiter.Permit? permit)
     {
         if (permit is not null)
         {
@@ -93,11 +109,8 @@ internal static class ResponseMemoryLimiter
             return null;
         }
 
-        return bytes > responses.MaxPermitBytes
-            ? new Problem(ProblemType.RangeTooLarge,
-                "The response does not fit into this node's memory budget (--max-memory). Read in pages, in the order of keys.")
-            : new Problem(ProblemType.Overloaded,
-                "This node's memory budget for responses is in use (--max-memory). Try again, with fewer long reads at once.");
+        return new Problem(ProblemType.Overloaded,
+            "This node's memory budget for responses is in use (--max-memory). Try again, with fewer long reads at once.");
     }
 }
 

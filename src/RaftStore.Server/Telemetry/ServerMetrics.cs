@@ -5,7 +5,6 @@ using RaftStore.Kv;
 using RaftStore.Node.Fairness;
 using RaftStore.Node.Membership;
 using RaftStore.Server.Connections;
-using RaftStore.Server.Middleware;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Backup;
 using RaftStore.Services.Fairness;
@@ -17,7 +16,7 @@ namespace RaftStore.Server.Telemetry;
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ServerMetrics(
-    Meter meter, NodeService node, MemoryUsageService memory, BodyReader bodies, ClientConnections connections, ServerSettings settings, FairQueuing fairness,
+    Meter meter, NodeService node, MemoryUsageService memory, ClientConnections connections, ServerSettings settings, FairQueuing fairness,
     AuditLog? audit = null, BackupScheduler? backups = null)
 {
     public void Declare()
@@ -205,7 +204,7 @@ internal sealed class ServerMetrics(
 
     private QuotaUsage? Quota() => node.View is { } view ? QuotaUsage.Of(view, settings.QuotaBytes) : null;
 
-    private MemoryUsage? Memory() => node.IsStarted ? memory.Measure(bodies.ArrivingBytes) : null;
+    private MemoryUsage? Memory() => node.IsStarted ? memory.Measure() : null;
 
     /// <summary>Declares a metric with one series. The series is omitted whenever the <paramref name="read"/> callback returns null.</summary>
     private void Add(string name, string help, Func<double?> read) => Observe(name, help, () => read() is { } value ? [new(value)] : []);

@@ -35,10 +35,7 @@ internal sealed partial class FairQueuing : IDisposable
     public FairQueuing(NodeHost host, ServerSettings settings, ILoggerFactory loggers)
     {
         (_host, _settings, _isEnabled, _log) = (host, settings, !settings.DisablesFairQueuing, loggers.CreateLogger("RaftStore.Http"));
-        _scans = new PriorityLevel("scans", AdaptiveLimit.Fixed(_isEnabled ? Environment.ProcessorCount : int.MaxValue), TimeProvider.System)
-        {
-            MaxWaitingBytes = host.Budget.FairQueueBytes,
-        };
+        _scans = new PriorityLevel("scans", AdaptiveLimit.Fixed(_isEnabled ? Environment.ProcessorCount : int.MaxValue), TimeProvider.System);
         (_operators, _writes, _reads) = (Adaptive("operators"), Adaptive("writes"), Adaptive("reads"));
         Levels = [_operators, _writes, _reads, _scans];
 
@@ -58,7 +55,7 @@ internal sealed partial class FairQueuing : IDisposable
     /// <summary>Admits a write, or the ReadIndex of a linearizable read. The request starts at once if the concurrency limit allows it, and is queued
     /// otherwise.</summary>
     /// <param name="cost">See <see cref="RequestCost"/>.</param>
-    /// <param name="bytes">The length of the command; 0 for a read.</param>
+    /// <param name="bytes">The length of the command; 0 for a read. The queue counts only the bytes that need no permit of the memory budget.</param>
     public AdmissionTicket Admit(in ServiceCallContext call, long cost, int bytes)
     {
         // The node's own writes are exempt from queuing. The node itself writes only to renew leases, or to clean up after a request that was already admitted.
@@ -69,8 +66,9 @@ internal sealed partial class FairQueuing : IDisposable
 
         bool isUrgent = call.IsRenewal || (call.Permission & (RequiredPermission)AdminPermissions.All) != RequiredPermission.None;
         PriorityLevel level = isUrgent ? _operators : bytes > 0 ? _writes : _reads;
+        int queuedBytes = Math.Min(bytes, MemoryBudget.FreeBytes);
         return new AdmissionTicket(level.TryTake(cost, out ConcurrencyPermit seats)
-            ? null : new QueuedRequest(level, FlowOf(call.Caller), cost) { Bytes = bytes, MaxWaitMs = MaxWaitMs(call) }, seats);
+            ? null : new QueuedRequest(level, FlowOf(call.Caller), cost) { Bytes = queuedBytes, MaxWaitMs = MaxWaitMs(call) }, seats);
     }
 
     /// <summary>Waits until a long read may run its next time slice on the thread pool. The time slice ends when the caller next waits, so waiting for a slow
@@ -79,11 +77,10 @@ internal sealed partial class FairQueuing : IDisposable
 
     /// <summary>Waits for a long read's first time slice. Unlike <see cref="NextTimeSlice"/>, this method may reject the request. Call this method only before
     /// the response has begun.</summary>
-    /// <param name="bytes">The memory that the request holds while it waits.</param>
     /// <returns>Null, or the error to respond with.</returns>
-    public async ValueTask<Problem?> FirstTimeSliceAsync(ServiceCallContext call, int bytes = 0)
+    public async ValueTask<Problem?> FirstTimeSliceAsync(ServiceCallContext call)
     {
-        QueuedRequest? queued = IsPoolIdle() ? null : Scan(call.Caller, _isEnabled ? MaxWaitMs(call) : null, bytes);
+        QueuedRequest? queued = IsPoolIdle() ? null : Scan(call.Caller, _isEnabled ? MaxWaitMs(call) : null);
         return queued is null || await queued ? null : Explain(queued);
     }
 
@@ -129,8 +126,8 @@ internal sealed partial class FairQueuing : IDisposable
     /// <summary>True if the caller may continue on its pool thread without queuing, because no other work is waiting for a thread.</summary>
     private bool IsPoolIdle() => Thread.CurrentThread.IsThreadPoolThread && (!_isEnabled || (_scans.HasFreeSeat && ThreadPool.PendingWorkItemCount == 0));
 
-    private QueuedRequest Scan(in Caller caller, long? maxWaitMs, int bytes = 0) =>
-        new(_scans, FlowOf(caller), cost: 1) { Bytes = bytes, MaxWaitMs = maxWaitMs, TimePerCost = ScanTimePerCost };
+    private QueuedRequest Scan(in Caller caller, long? maxWaitMs) =>
+        new(_scans, FlowOf(caller), cost: 1) { MaxWaitMs = maxWaitMs, TimePerCost = ScanTimePerCost };
 }
 
 /// <summary>The result of <see cref="FairQueuing.Admit"/>. The default value represents a call that is exempt from queuing.</summary>

@@ -16,8 +16,7 @@ internal sealed record MemoryUsage(long ResidentBytes, long LimitBytes, (string 
 internal sealed class MemoryUsageService(NodeHost host, WatchService watches)
 {
     /// <summary>Measures the node's memory by part.</summary>
-    /// <param name="bodyBytes">The total size of the request bodies that are still arriving.</param>
-    public MemoryUsage Measure(long bodyBytes)
+    public MemoryUsage Measure()
     {
         (MemoryBudget budget, Replica replica) = (host.Budget, host.StartedReplica);
         (long usedBytes, long reclaimableBytes) = replica.StoreMemory;
@@ -25,7 +24,7 @@ internal sealed class MemoryUsageService(NodeHost host, WatchService watches)
         return new MemoryUsage(Environment.WorkingSet, budget.TotalBytes,
         [
             ("state", usedBytes - historyBytes), ("history", historyBytes), ("reclaimable", reclaimableBytes), ("log", replica.Status.LogMemoryBytes),
-            ("requests", budget.Requests.UsedBytes + bodyBytes), ("responses", budget.Responses.UsedBytes),
+            ("requests", budget.Requests.UsedBytes), ("responses", budget.Responses.UsedBytes + budget.SendBuffers.UsedBytes),
             ("watches", budget.Streams.UsedBytes + budget.Watches.UsedBytes + watches.BacklogBytes),
         ]);
     }

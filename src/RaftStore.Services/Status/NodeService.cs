@@ -25,7 +25,6 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     private readonly Dictionary<int, Task> _leaderLosses = [];
 
     private readonly TaskCompletionSource _serving = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly long _heapLimitBytes = host.Tuning is null ? MemoryBudget.DefaultBytes : host.Budget.TotalBytes;
 
     /// <inheritdoc cref="NodeHost.Id"/>
     public NodeId Id => host.Id;
@@ -97,10 +96,6 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
 
     /// <inheritdoc cref="NodeHost.Budget"/>
     public MemoryBudget Budget => host.Budget;
-
-    /// <summary>True if the managed heap takes more than three quarters of the node's memory budget. An embedded node shares the heap with its host, so the
-    /// limit of the whole process applies instead.</summary>
-    public bool IsHeapNearLimit => GC.GetTotalMemory(forceFullCollection: false) > _heapLimitBytes / 4 * 3;
 
     /// <summary>True once the node is a member of a cluster and has loaded its data.</summary>
     public bool IsStarted => host.Replica is not null;

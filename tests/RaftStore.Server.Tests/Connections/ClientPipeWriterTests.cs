@@ -2,9 +2,12 @@ using System.IO.Pipelines;
 using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Time.Testing;
+using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Settings;
 using RaftStore.Node.Threads;
 using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Limits;
 
@@ -14,7 +17,9 @@ public sealed class ClientPipeWriterTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 
-    private readonly SlowClientLimiter _unread = new(maxPermits: 8);
+    private readonly MemoryLimiter _unread = new(new FakeTimeProvider()) { ThresholdFactor = 1 };
+
+    public ClientPipeWriterTests() => _unread.Resize(8 * ClientPipeWriter.BufferBytes);
 
     [Fact]
     public async Task Response_Unread_HoldsAPermitUntilRead()
@@ -34,7 +39,7 @@ public sealed class ClientPipeWriterTests
     }
 
     [Fact]
-    public async Task SlowClientLimiter_OfOneClient_LeaveHalfThePermitsToOthers()
+    public async Task SendBuffers_OfOneClient_LeaveHalfThePermitsToOthers()
     {
         Client[] greedy = [.. Enumerable.Range(0, 5).Select(_ => new Client(_unread, address: 1))];
         Task<FlushResult>[] waiting = [.. greedy.Take(4).Select(client => client.Write(Client.BufferBytes))];
@@ -61,10 +66,17 @@ public sealed class ClientPipeWriterTests
         Assert.Null(greedy[0].CheckLongResponse());
     }
 
-    [Theory]
-    [InlineData(256L << 20, 204)]
-    [InlineData(64L << 30, 819)]
-    public void MaxPermits_AnyMemory_IsAtMostAnEighth(long memoryBytes, int places) => Assert.Equal(places, SlowClientLimiter.MaxPermitsFor(memoryBytes));
+    [Fact]
+    public void SendBuffers_OfOneAccountAtManyAddresses_AreOneShare()
+    {
+        Client[] greedy = [.. Enumerable.Range(1, 5).Select(address => new Client(_unread, (byte)address))];
+        Array.ForEach(greedy, client => client.SendAs(account: 7));
+        Assert.All(greedy[..4], client => Assert.False(client.Write(Client.BufferBytes).IsCompleted));
+
+        greedy[4].SendAs(account: 0);
+        Assert.Equal(ProblemType.Overloaded, greedy[4].CheckLongResponse()?.Type);
+        Assert.Null(new Client(_unread, address: 1).CheckLongResponse());
+    }
 
     /// <summary>A connection whose other end reads only when told to.</summary>
     private sealed class Client
@@ -86,7 +98,7 @@ public sealed class ClientPipeWriterTests
             PeerAdvertise = "",
         });
 
-        public Client(SlowClientLimiter unread, byte address)
+        public Client(MemoryLimiter unread, byte address)
         {
             DefaultConnectionContext connection = new()
             {
@@ -108,13 +120,15 @@ public sealed class ClientPipeWriterTests
             return _output.FlushAsync().AsTask();
         }
 
+        public void SendAs(long account) => _feature!.NoteClient(new ClientId(account, null));
+
         public async Task ReadAllAsync() => _responses.Reader.AdvanceTo((await _responses.Reader.ReadAsync()).Buffer.End);
 
         public Problem? CheckLongResponse()
         {
             DefaultHttpContext context = new();
             context.Features.Set(_feature);
-            return SlowClientLimiter.Check(context);
+            return context.CheckSendBuffer();
         }
     }
 

@@ -1,8 +1,6 @@
-using System.Buffers;
 using System.IO.Pipelines;
 using Grpc.Core;
-using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Etcd;
@@ -17,20 +15,26 @@ public sealed class MessageMemoryLimiterTests
 {
     private const int Limit = 100_000;
 
+    private readonly FakeTimeProvider _time = new();
+    private readonly MemoryBudget _budget;
+    private readonly MessageMemoryLimiter _memory;
+
+    public MessageMemoryLimiterTests() => _memory = new(_budget = new MemoryBudget(256 << 20, _time));
+
     // Defect: these were not counted, and 120 requests for a lease's keys ran a node out of memory.
     [Fact]
     public async Task Responses_BeyondTheLimit_AreRefusedUntilOthersAreRead()
     {
-        MessageMemoryLimiter memory = new(new MemoryBudget(16 * 3 * Limit));
+        _budget.Responses.Resize(3 * Limit);
         PutResponse put = new() { PrevKv = new KeyValue { Value = new byte[70_000] } };
         object[] responses =
             [Response(70_000), put, new LeaseTimeToLiveResponse { Keys = [new byte[70_000]] }, new TxnResponse { Responses = [new() { ResponsePut = put }] }];
         foreach (object response in responses)
         {
-            Request first = new();
-            Assert.True(await memory.HoldAsync(first.Context, response, isJson: false));
-            await Assert.ThrowsAsync<RpcException>(async () => await memory.HoldAsync(new Request().Context, response, isJson: false));
-            Assert.False(await memory.HoldAsync(new Request().Context, Response(1000), isJson: false));
+            ManualRequest first = new();
+            Assert.True(await _memory.HoldAsync(first.Context, response, isJson: false));
+            await Assert.ThrowsAsync<RpcException>(async () => await _memory.HoldAsync(new ManualRequest().Context, response, isJson: false));
+            Assert.False(await _memory.HoldAsync(new ManualRequest().Context, Response(1000), isJson: false));
             first.End();
         }
     }
@@ -38,21 +42,33 @@ public sealed class MessageMemoryLimiterTests
     [Fact]
     public async Task Requests_ThatNeverArriveWhole_LeaveCapacityForOthers()
     {
-        MessageMemoryLimiter memory = new(new MemoryBudget(8 * Limit));
-        Request slow = new(new byte[90_000]);
-        memory.LimitRequest(slow.Context);
-        await slow.Context.Request.BodyReader.ReadAsync();
+        _budget.Requests.Resize(Limit, oversizedBytes: 2 * Limit);
+        ManualRequest slow = await ArriveAsync(90_000);
+        Task<ReadResult> rest = slow.Context.Request.BodyReader.ReadAsync().AsTask();
 
-        Request small = new(new byte[20_000]);
-        memory.LimitRequest(small.Context);
-        await small.Context.Request.BodyReader.ReadAsync();
-        Request other = new(new byte[30_000]);
-        memory.LimitRequest(other.Context);
-        await Assert.ThrowsAsync<RpcException>(async () => await other.Context.Request.BodyReader.ReadAsync());
+        await ArriveAsync(20_000);
+        for (int sweep = 0; sweep < 7; sweep++)
+        {
+            await Assert.ThrowsAsync<RpcException>(() => ArriveAsync(30_000));
+            _time.Advance(TimeSpan.FromMilliseconds(50));
+        }
+
+        await Assert.ThrowsAsync<RpcException>(() => rest.WaitAsync(Eventually.Deadline));
         slow.End();
-        Request later = new(new byte[30_000]);
-        memory.LimitRequest(later.Context);
-        Assert.Equal(30_000, (await later.Context.Request.BodyReader.ReadAsync()).Buffer.Length);
+        await ArriveAsync(30_000);
+    }
+
+    [Fact]
+    public async Task Stream_SilentAfterALongMessage_HoldsNoRequestMemory()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> watch = etcd.Open(EtcdMethods.Watch);
+
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = new byte[50_000] } });
+
+        Assert.True((await EtcdCaller.NextAsync(watch)).Created);
+        await TestServer.UntilAsync(() => Task.FromResult(server.Service<MemoryBudget>().Requests.UsedBytes == 0), "the memory is released");
     }
 
     [Fact]
@@ -110,7 +126,7 @@ public sealed class MessageMemoryLimiterTests
     [Fact]
     public void Request_BesideManyConnectionsThatTakeAllTheyCan_GetsMemory()
     {
-        MemoryLimiter memory = new MemoryBudget(256 << 20).Requests;
+        MemoryLimiter memory = _budget.Requests;
         object[] greedy = [.. Enumerable.Range(0, 64).Select(_ => new object())];
         for (int i = 0; i < 1000; i++)
         {
@@ -135,7 +151,7 @@ public sealed class MessageMemoryLimiterTests
         RangeRequest read = new() { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l"), Revision = revision };
         RangeRequest sorted = read with { SortTarget = SortTarget.Mod, SortOrder = SortOrder.Ascend };
         TxnRequest request = new() { Success = [.. Enumerable.Range(0, 100).Select(i => new RequestOp { RequestRange = i % 2 == 0 ? read : sorted })] };
-        Request http = new();
+        ManualRequest http = new();
         EtcdCall call = new(new ServiceCallContext(default, RequiredPermission.Keys), default) { Http = http.Context };
         TxnResponse held = await server.Service<EtcdTxnService>().TxnAsync(call, request);
         http.End();
@@ -147,39 +163,13 @@ public sealed class MessageMemoryLimiterTests
 
     private static RangeResponse Response(int bytes) => new() { Kvs = [new KeyValue { Value = new byte[bytes] }] };
 
-    /// <summary>A request whose end the test decides.</summary>
-    private sealed class Request : IHttpResponseFeature
+    private async Task<ManualRequest> ArriveAsync(int bytes)
     {
-        private readonly List<(Func<object, Task> End, object State)> _ends = [];
-
-        public Request(byte[]? body = null)
-        {
-            Context = new DefaultHttpContext();
-            Context.Features.Set<IHttpResponseFeature>(this);
-            Context.Request.Body = new MemoryStream(body ?? []);
-            Context.Features.Set<IRequestBodyPipeFeature>(new Arriving(PipeReader.Create(new ReadOnlySequence<byte>(body ?? []))));
-        }
-
-        public DefaultHttpContext Context { get; }
-
-        public int StatusCode { get; set; }
-
-        public string? ReasonPhrase { get; set; }
-
-        public IHeaderDictionary Headers { get; set; } = new HeaderDictionary();
-
-        public Stream Body { get; set; } = Stream.Null;
-
-        public bool HasStarted => false;
-
-        public void OnStarting(Func<object, Task> callback, object state)
-        {
-        }
-
-        public void OnCompleted(Func<object, Task> callback, object state) => _ends.Add((callback, state));
-
-        public void End() => _ends.ForEach(end => end.End(end.State).GetAwaiter().GetResult());
-
-        private sealed record Arriving(PipeReader Reader) : IRequestBodyPipeFeature;
+        ManualRequest request = new();
+        await request.SendAsync(bytes);
+        _memory.LimitRequest(request.Context);
+        ReadResult read = await request.Context.Request.BodyReader.ReadAsync();
+        request.Context.Request.BodyReader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+        return request;
     }
 }

@@ -40,8 +40,7 @@ public sealed class RequestFuzzTests
             "http://host/v1/kv?start64=AA&end64=_w&cursor=abc&count_only=true"u8.ToArray(),
         ];
         HeaderDictionary headers = new();
-        using RequestBodyBudget arriving = new(1 << 20, TimeProvider.System, static () => false);
-        using BodyBuffer buffer = new(arriving);
+        using BodyBuffer buffer = new();
         IReadOnlyDictionary<string, int> places = Fuzzer.Of(
             42,
             samples,

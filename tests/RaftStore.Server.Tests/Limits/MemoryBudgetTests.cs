@@ -1,21 +1,26 @@
+using System.Globalization;
+using System.Net;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
+using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Tests.Limits;
 
 public sealed class MemoryBudgetTests
 {
-    private static readonly TimeSpan Long = TimeSpan.FromMinutes(1);
-
-    private readonly MemoryLimiter _limiter = new(100);
+    private const long MiB = 1 << 20;
+    private const string Marker = "with RAFTSTORE_UPDATE_REFERENCE=1. -->\n\n";
 
     [Theory]
     [InlineData(128, 32)]
     [InlineData(512, 288)]
     [InlineData(1024, 672)]
     [InlineData(16_384, 12_192)]
-    public void Quota_OfABudget_IsAsDocumented(long budgetMiB, long quotaMiB) => Assert.Equal(quotaMiB << 20, new MemoryBudget(budgetMiB << 20).QuotaBytes);
+    public void Quota_OfABudget_IsAsDocumented(long budgetMiB, long quotaMiB) =>
+        Assert.Equal(quotaMiB << 20, new MemoryBudget(budgetMiB << 20, TimeProvider.System).QuotaBytes);
 
     [Theory]
     [InlineData(288, 330, 20, false, false)]
@@ -24,67 +29,88 @@ public sealed class MemoryBudgetTests
     [InlineData(8192, 300, 20, false, true)]
     [InlineData(288, 300, 190, false, true)]
     public void Memory_IsLowOnlyIfTheQuotaDoesNotProtectIt(long quotaMiB, long storeMiB, long heapMiB, bool wasLow, bool isLow) => Assert.Equal(isLow,
-        MemoryMonitor.IsLow(new MemoryBudget(512 << 20), new KvLimits { QuotaBytes = quotaMiB << 20 }, storeMiB << 20, heapMiB << 20, wasLow));
+        MemoryMonitor.IsLow(new(512 << 20, TimeProvider.System), new KvLimits { QuotaBytes = quotaMiB << 20 }, storeMiB << 20, heapMiB << 20, wasLow));
 
     [Fact]
-    public void Owner_ThatNeverGivesBack_TakesAtMostHalf()
+    public void Shares_OfAnyTotalAndStore_AddUp()
     {
-        while (_limiter.TryAcquire("greedy", 10) is not null)
+        for (long totalBytes = 128 * MiB; totalBytes <= 65_536 * MiB; totalBytes += totalBytes / 64)
         {
+            MemoryShares empty = new(totalBytes, 0);
+            for (int eighths = 0; eighths <= 8; eighths++)
+            {
+                MemoryShares shares = empty with { StoreBytes = empty.MaxStore * eighths / 8 };
+
+                Assert.InRange(shares.Parts.Sum(part => part.Bytes), 0, totalBytes);
+                Assert.All(shares.Parts, part => Assert.True(part.Bytes > 0 || part.Name == "store", part.Name));
+                Assert.InRange(shares.Overdraft, 0, totalBytes >= 3072 * MiB && shares.StoreBytes <= shares.Quota ? 0 : 120 * MiB);
+                Assert.True(shares.Queued > HardLimits.MaxValueBytes + HardLimits.MaxKeyBytes && shares.MaxPermit > 2L * HardLimits.MaxResultBytes);
+            }
+        }
+    }
+
+    [Fact]
+    public void Budget_OfTheSimulatorsSize_LeavesSomeToEverybody()
+    {
+        MemoryBudget budget = new(4 * MiB, TimeProvider.System);
+        long[] shares =
+        [
+            budget.Requests.CapacityBytes, budget.Responses.CapacityBytes, budget.Watches.CapacityBytes, budget.Streams.CapacityBytes, budget.QueuedBytes,
+            budget.WatchBacklogBytes, budget.FairQueueBytes, budget.UnappliedBytes, budget.QuotaBytes,
+        ];
+
+        Assert.All(shares, bytes => Assert.InRange(bytes, 128 << 10, MiB));
+    }
+
+    [Fact]
+    public async Task Store_Grows_TakesBackWhatClientsBorrowed()
+    {
+        MemoryBudget budget = new(512 * MiB, TimeProvider.System);
+        ConnectionLimiter connections = new(NullLogger.Instance);
+        budget.Resized += () => connections.Resize((int)budget.MaxConnections, "--max-memory");
+        budget.ReportStore(0);
+        long responseBytes = budget.Responses.CapacityBytes;
+        DefaultConnectionContext[] open = [.. Enumerable.Range(0, connections.Limit).Select(_ => new DefaultConnectionContext())];
+        Assert.All(open, connection => Assert.NotNull(connections.TryAcquire(connection, connection == open[0] ? IPAddress.Any : IPAddress.Loopback)));
+
+        budget.ReportStore(budget.QuotaBytes);
+
+        Assert.InRange(budget.Responses.CapacityBytes, 1, responseBytes / 2);
+        Assert.InRange(connections.Count, 1, open.Length / 2);
+        await Eventually.HoldsAsync("the excess is closed",
+            () => Task.FromResult(open.Count(connection => !connection.ConnectionClosed.IsCancellationRequested) == connections.Limit));
+        Assert.False(open[0].ConnectionClosed.IsCancellationRequested);
+    }
+
+    /// <summary>With <c>RAFTSTORE_UPDATE_REFERENCE=1</c>, this test rewrites the table.</summary>
+    [Fact]
+    public void ReferenceTable_OfTheShares_IsCurrent()
+    {
+        long[] totalsMiB = [128, 256, 512, 1024, 4096];
+        (MemoryShares Empty, MemoryShares Full)[] columns =
+            [.. totalsMiB.Select(total => new MemoryShares(total * MiB, 0)).Select(empty => (empty, empty with { StoreBytes = empty.Quota }))];
+        string[] rows =
+        [
+            $"| `--max-memory` | {string.Join(" | ", totalsMiB)} |", "| --- |" + string.Concat(totalsMiB.Select(_ => " ---: |")),
+            .. columns[0].Empty.Parts.Select((part, index) => Row(part.Name, shares => shares.Parts[index].Bytes / (double)MiB)),
+            Row("**sum**", shares => shares.Parts.Sum(part => part.Bytes) / (double)MiB),
+            Row("largest oversized permit", shares => shares.MaxPermit / (double)MiB), Row("overdraft", shares => shares.Overdraft / (double)MiB),
+            Row("number of connections", shares => shares.MaxConnections),
+        ];
+        string path = Path.Combine(Repository.Root, "docs", "capacity.md");
+        string page = File.ReadAllText(path);
+        int start = page.IndexOf(Marker, StringComparison.Ordinal) + Marker.Length;
+        string expected = page[..start] + string.Join('\n', rows) + page[page.IndexOf("\n\n", start, StringComparison.Ordinal)..];
+        if (Environment.GetEnvironmentVariable("RAFTSTORE_UPDATE_REFERENCE") == "1")
+        {
+            File.WriteAllText(path, expected);
         }
 
-        Assert.Equal(50, _limiter.UsedBytes);
-        Assert.NotNull(_limiter.TryAcquire("other", 25));
-    }
+        Assert.Equal(expected, File.ReadAllText(path));
 
-    [Fact]
-    public async Task LargePermits_GoToOneOwnerAtATime_AndBlockNoSmallOnes()
-    {
-        MemoryLimiter.Permit first = _limiter.TryAcquire("a", 150)!;
-        Task<MemoryLimiter.Permit?> second = _limiter.AcquireAsync("b", 60, Long, default).AsTask();
-        Task<MemoryLimiter.Permit?> third = _limiter.AcquireAsync("c", 60, Long, default).AsTask();
-        Assert.NotNull(_limiter.TryAcquire("a", 20));
-        Assert.NotNull(_limiter.TryAcquire("d", 20));
+        string Row(string name, Func<MemoryShares, double> of) => $"| {name} | " + string.Join(" | ", columns.Select(
+            column => string.Join(" / ", new[] { of(column.Empty), of(column.Full) }.Select(Format).Distinct()))) + " |";
 
-        first.Dispose();
-        MemoryLimiter.Permit granted = (await second)!;
-        Assert.Equal((100, false), (_limiter.UsedBytes, third.IsCompleted));
-        granted.Dispose();
-        granted.Dispose();
-        (await third)!.Dispose();
-        Assert.Equal(40, _limiter.UsedBytes);
-    }
-
-    [Fact]
-    public async Task Owner_WithoutProgressWhileOthersWait_IsEvicted()
-    {
-        MemoryLimiter limiter = new(100, stallTimeoutMs: 60);
-        (Client stalled, Client reading) = (new(bytesPerLook: 0), new(bytesPerLook: 1 << 20));
-        (stalled.Permit, reading.Permit) = (limiter.TryAcquire(stalled, 100), limiter.TryAcquire(reading, 10));
-
-        Assert.NotNull(await limiter.AcquireAsync("other", 100, Long, default));
-        Assert.Equal((0, 10), (stalled.Permit!.Bytes, reading.Permit!.Bytes));
-    }
-
-    [Fact]
-    public async Task Waiter_TimedOutCancelledOrTooLarge_TakesNothing()
-    {
-        using (_limiter.TryAcquire("a", 100))
-        {
-            Assert.Null(await _limiter.AcquireAsync("b", 50, TimeSpan.FromMilliseconds(1), default));
-            Assert.Null(await _limiter.AcquireAsync("b", _limiter.MaxPermitBytes + 1, Long, default));
-            await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await _limiter.AcquireAsync("b", 50, Long, new CancellationToken(true)));
-        }
-
-        Assert.Equal(0, _limiter.UsedBytes);
-    }
-
-    private sealed class Client(long bytesPerLook) : IEvictable
-    {
-        public MemoryLimiter.Permit? Permit { get; set; }
-
-        public long SentBytes => field += bytesPerLook;
-
-        public void Evict() => ThreadPool.QueueUserWorkItem(_ => Permit!.Dispose());
+        static string Format(double number) => number.ToString(number < 10 ? "0.#" : "0", CultureInfo.InvariantCulture);
     }
 }

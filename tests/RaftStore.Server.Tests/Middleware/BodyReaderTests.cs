@@ -1,23 +1,21 @@
 using Microsoft.AspNetCore.Http;
+using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Settings;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Middleware;
 
 /// <summary>A route with long JSON bodies, as transactions will have. The limit on values does not apply to them.</summary>
 [Collection(OneNodeCollection.Name)]
-public sealed class BodyReaderTests(OneNode node) : IDisposable
+public sealed class BodyReaderTests(OneNode node)
 {
     private const int MaxBytes = 4 << 20;
 
     private static readonly EndpointPolicy Route = new() { BodyLimit = BodyLimits.Json(MaxBytes) };
 
-    private readonly BodyReader _bodies = new(node.Server.Service<ServerSettings>(), node.Server.Service<NodeService>());
-
-    public void Dispose() => _bodies.Dispose();
+    private readonly BodyReader _bodies = new(node.Server.Service<ServerSettings>(), new MemoryBudget(1 << 30, TimeProvider.System));
 
     [Theory]
     [InlineData(true)]
@@ -26,7 +24,7 @@ public sealed class BodyReaderTests(OneNode node) : IDisposable
     {
         byte[] sent = new byte[MaxBytes];
         new Random(5).NextBytes(sent);
-        using BodyBuffer body = _bodies.NewBuffer();
+        using BodyBuffer body = new();
 
         Assert.Null(await _bodies.ReadJsonAsync(Request(sent, isAnnounced), Route, body));
         Assert.True(body.Bytes.Span.SequenceEqual(sent));
@@ -37,7 +35,7 @@ public sealed class BodyReaderTests(OneNode node) : IDisposable
     [InlineData(false)]
     public async Task Json_LongerThanTheRouteAllows_IsRefused(bool isAnnounced)
     {
-        using BodyBuffer body = _bodies.NewBuffer();
+        using BodyBuffer body = new();
 
         Problem? problem = await _bodies.ReadJsonAsync(Request(new byte[MaxBytes + 1], isAnnounced), Route, body);
 
@@ -50,7 +48,7 @@ public sealed class BodyReaderTests(OneNode node) : IDisposable
     {
         HttpContext context = Request([], isAnnounced: true);
         context.Request.ContentType = "text/plain";
-        using BodyBuffer body = _bodies.NewBuffer();
+        using BodyBuffer body = new();
 
         Assert.Equal(ProblemType.UnsupportedMediaType, (await _bodies.ReadJsonAsync(context, Route, body))?.Type);
     }

@@ -29,7 +29,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _server = await TestServer.StartReadyAsync(("max-memory", "128MiB"));
+        _server = await TestServer.StartReadyAsync(("max-memory", "256MiB"));
         _etcd = Own(new EtcdCaller(_server.BaseAddress));
     }
 
@@ -60,7 +60,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     [Fact]
     public async Task Stream_OfManyWatchesThatIsNotRead_StaysWithinTheBacklogAndMissesNothing()
     {
-        // Each value counts twice, so these are 15 MiB for a backlog of 8 MiB.
+        // Each value counts twice, so these are 15 MiB for a backlog of 6.6 MiB.
         const int Keys = 40;
         WatchStream other = await WatchAsync(Only("last"));
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> paused = Own(new EtcdCaller(_server.BaseAddress)).Open(EtcdMethods.Watch);

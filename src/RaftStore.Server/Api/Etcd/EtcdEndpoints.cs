@@ -22,7 +22,7 @@ internal sealed class EtcdEndpoints(
         services.AddOptions<GrpcServiceOptions>()
             .PostConfigure<KvService, MessageMemoryLimiter>((grpc, store, memory) => grpc.CompressionProviders = [new BoundedGzip(store, memory)]);
         services.AddSingleton<IErrorFormat, EtcdErrorFormat>().AddSingleton<EtcdInterceptor>().AddSingleton<JsonGateway>().AddSingleton<EtcdMethodMapper>()
-            .AddSingleton(provider => new MessageMemoryLimiter(provider.GetRequiredService<NodeService>().Budget))
+            .AddSingleton<MessageMemoryLimiter>()
             .AddSingleton<IServiceMethodProvider<EtcdMethodMapper>>(provider => provider.GetRequiredService<EtcdMethodMapper>());
         services.AddSingleton<EtcdKvService>().AddSingleton<EtcdTxnService>().AddSingleton<EtcdWatchService>().AddSingleton<EtcdLeaseService>()
             .AddSingleton<EtcdWaitQueue>().AddSingleton<EtcdLockService>().AddSingleton<EtcdElectionService>().AddSingleton<EtcdClusterService>()

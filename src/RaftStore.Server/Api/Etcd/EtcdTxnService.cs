@@ -17,7 +17,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
     public async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
         int parts = EtcdTxnValidator.Check(request);
-        using IDisposable? permit = call.Http is { } http ? memory.HoldParts(http, parts) : null;
+        memory.HoldParts(call.Http, parts);
         KvTransaction transaction = ToTransaction(request);
 
         // Transactions from kvctl mirror get a higher size limit. The kvctl mirror command adds a checkpoint key to each transaction, even if the transaction

@@ -182,7 +182,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
     private async ValueTask<(List<T>? Messages, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request, int maxCount)
         where T : new()
     {
-        using BodyBuffer body = bodies.NewBuffer();
+        using BodyBuffer body = new();
         if ((await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body) ?? memory.CheckDecoding(body.Bytes.Span)
             ?? await request.WaitToParseAsync(body.Bytes.Length)) is { } refused)
         {

@@ -10,9 +10,8 @@ namespace RaftStore.Server.Api.Etcd;
 /// are decoded, and long responses that the client has not read yet.</summary>
 internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 {
-    /// <summary>Messages shorter than this do not count against the memory budget. Short messages cannot use much memory in total, because the number of
-    /// concurrent calls is limited.</summary>
-    public const int FreeBytes = 4 << 10;
+    /// <inheritdoc cref="MemoryBudget.FreeBytes"/>
+    public const int FreeBytes = MemoryBudget.FreeBytes;
 
     /// <summary>gRPC clients accept only messages below 2 GiB.</summary>
     private const long MaxResponseBytes = int.MaxValue - (32 << 20);
@@ -28,8 +27,6 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     private const int ListFactor = 16;
 
     private static readonly TimeSpan PublicTimeout = TimeSpan.FromSeconds(10);
-
-    private static readonly Problem NoMemory = new(ProblemType.Overloaded, "This node's memory budget for requests is in use (--max-memory). Try again.");
 
     private static readonly Problem TooLongForPublic = new(ProblemType.ValueTooLarge, $"This request may have at most {FreeBytes} bytes.");
 
@@ -93,12 +90,17 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     /// <returns>Null, or the error to respond with.</returns>
     public Problem? CheckDecoding(ReadOnlySpan<byte> json) => (long)json.Count((byte)'{') * PartBytes > budget.Requests.MaxPermitBytes ? TooManyParts : null;
 
-    /// <summary>Charges the memory for a transaction's comparisons and operations to the budget.</summary>
+    /// <summary>Holds the memory for a transaction's comparisons and operations until the request ends. A gRPC call is charged before it is decoded.</summary>
     /// <param name="parts">The number of comparisons and operations.</param>
-    /// <returns>The permit; null if the transaction is small, or came over gRPC and was charged before decoding.</returns>
     /// <exception cref="RpcException">The transaction does not fit into the memory budget now.</exception>
-    public IDisposable? HoldParts(HttpContext context, int parts) =>
-        (long)parts * PartBytes is > FreeBytes and long bytes && _currentBody.Value is null ? Acquire(budget.Requests, context, bytes) : null;
+    public void HoldParts(HttpContext? context, int parts)
+    {
+        if ((long)parts * PartBytes is > FreeBytes and long bytes && context is not null && _currentBody.Value is null
+            && !new RequestMemory(budget.Requests, context, context.Request.BodyReader).TryHold(bytes))
+        {
+            throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
+        }
+    }
 
     /// <summary>Holds the memory for a response until the request ends.</summary>
     /// <param name="response">The response, which is not encoded yet.</param>
@@ -130,12 +132,6 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
         ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
 
-    /// <summary>Charges memory per connection, so that one connection cannot starve the others. If a request needs more than a quarter of the memory budget,
-    /// the memory is charged to the request instead of its connection. Only one request at a time may hold more than a quarter of the budget.</summary>
-    private static MemoryLimiter.Permit Acquire(MemoryLimiter memory, HttpContext context, long bytes) =>
-        memory.TryAcquire(bytes > memory.CapacityBytes / 4 ? context : ResponseMemoryLimiter.OwnerOf(context), bytes)
-        ?? throw EtcdErrors.TooManyRequests(NoMemory);
-
     /// <summary>True if the call changed the store. If an error occurs after a write, the error message must say that the write was still applied.</summary>
     private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
         || (response is TxnResponse { Responses: { } parts }
@@ -166,53 +162,75 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 
     /// <summary>A request body that charges its buffered bytes to the budget.</summary>
     /// <param name="publicDeadline">The deadline for receiving the body if the caller may be unauthenticated; otherwise null.</param>
-    private sealed class MeteredRequestBody(MemoryLimiter memory, HttpContext context, PipeReader body, CancellationTokenSource? publicDeadline)
+    private sealed class MeteredRequestBody(MemoryLimiter requests, HttpContext context, PipeReader body, CancellationTokenSource? publicDeadline)
         : PipeReader, IRequestBodyPipeFeature, IDisposable
     {
-        private MemoryLimiter.Permit? _permit;
+        private RequestMemory? _memory;
+        private long _bufferedBytes;
+        private bool _isInMessage;
 
         public PipeReader Reader => this;
 
         public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
         {
+            if (_memory is not null && !_isInMessage && context.Features.Get<ApiRequest>() is { Policy.IsLongRunning: true })
+            {
+                // A stream may be silent between its messages, so it must not hold memory then.
+                _memory.Release();
+            }
+
+            _memory?.WaitsForClient = true;
             ReadResult read = await body.ReadAsync(publicDeadline?.Token ?? cancellationToken);
-            Hold(read.Buffer.Length);
+            Note(read);
             return read;
         }
 
         public override bool TryRead(out ReadResult result)
         {
             bool isThere = body.TryRead(out result);
-            Hold(isThere ? result.Buffer.Length : 0);
+            Note(result);
             return isThere;
         }
 
-        public override void AdvanceTo(SequencePosition consumed) => body.AdvanceTo(consumed);
+        public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
 
-        public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) => body.AdvanceTo(consumed, examined);
+        public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+        {
+            // The gRPC library leaves bytes in the buffer only if their message is incomplete.
+            _isInMessage = !consumed.Equals(examined);
+            body.AdvanceTo(consumed, examined);
+        }
 
         public override void CancelPendingRead() => body.CancelPendingRead();
 
         public override void Complete(Exception? exception = null) => body.Complete(exception);
 
-        public void Dispose()
-        {
-            publicDeadline?.Dispose();
-            _permit?.Dispose();
-        }
+        public void Dispose() => publicDeadline?.Dispose();
 
         public void Hold(long bytes)
         {
-            if (bytes > (_permit?.Bytes ?? FreeBytes))
+            if (bytes > FreeBytes && publicDeadline is not null)
             {
-                if (publicDeadline is not null)
-                {
-                    throw EtcdErrors.Of(TooLongForPublic);
-                }
-
-                _permit?.Dispose();
-                _permit = Acquire(memory, context, bytes);
+                throw EtcdErrors.Of(TooLongForPublic);
             }
+
+            if (bytes > FreeBytes && !(_memory ??= new(requests, context, body)).TryHold(bytes))
+            {
+                throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
+            }
+        }
+
+        private void Note(in ReadResult read)
+        {
+            _memory?.WaitsForClient = false;
+            if (_memory?.AbortReason is { } reason)
+            {
+                throw EtcdErrors.TooManyRequests(reason);
+            }
+
+            Hold(read.Buffer.Length);
+            _memory?.SentBytes += Math.Max(0, read.Buffer.Length - _bufferedBytes);
+            _bufferedBytes = read.Buffer.Length;
         }
     }
 }

@@ -16,7 +16,7 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>/v1/cluster</c> and <c>/v1/status</c>.</summary>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ClusterEndpoints(
-    NodeService host, ServerSettings settings, CommonHeaders common, MemoryUsageService memoryUse, BodyReader bodies, ClientConnections connections,
+    NodeService host, ServerSettings settings, CommonHeaders common, MemoryUsageService memoryUse, ClientConnections connections,
     FairQueuing fairness, BackupScheduler? backups = null)
 {
     /// <summary>The maximum number of clients listed in the <c>queued</c> field of the status response.</summary>
@@ -139,7 +139,7 @@ internal sealed class ClusterEndpoints(
 
     private Contracts.NodeStatus Describe(NodeStatus status, StateHash? hash, bool showsTotals)
     {
-        MemoryUsage memory = memoryUse.Measure(bodies.ArrivingBytes);
+        MemoryUsage memory = memoryUse.Measure();
         return new()
         {
             Id = status.Id.ToString(),

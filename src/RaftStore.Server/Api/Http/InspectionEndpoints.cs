@@ -1,7 +1,6 @@
 using System.Buffers.Text;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Inspection;
 
@@ -108,7 +107,7 @@ internal sealed class InspectionEndpoints(KvService store, NodeService node, Key
         }
 
         using ReadOutcome read = await store.ScanAsync(request.Call, KeyQuery.ConstraintsOf(request.Target) with { IsInspection = true });
-        return KvReadHandler.SetStaleness(context.Response, read) ?? SlowClientLimiter.Check(context)
+        return KvReadHandler.SetStaleness(context.Response, read) ?? context.CheckSendBuffer()
             ?? await respond(Parameters.Prefix.Of(request.Target) ?? [], read.Reader!);
     }
 }

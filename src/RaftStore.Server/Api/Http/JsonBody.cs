@@ -26,7 +26,7 @@ internal static class JsonBody
     public static async ValueTask<(T Body, Problem? Problem)> ReadJsonAsync<T>(
         this BodyReader bodies, HttpContext context, ApiRequest request, JsonLimits? limits = null)
     {
-        using BodyBuffer buffer = bodies.NewBuffer();
+        using BodyBuffer buffer = new();
         T body = default!;
         Problem? problem = await bodies.ReadJsonAsync(context, request.Policy, buffer) ?? await request.WaitToParseAsync(buffer.Bytes.Length);
         problem ??= Parse(buffer.Bytes.Span, out body, limits);

@@ -24,7 +24,7 @@ internal sealed class KvEndpoints
         _reads = new KvReadHandler(store, common);
         _lists = new KvListHandler(store, common);
         _writes = new KvWriteHandler(store, bodies, common);
-        _pool = new DefaultObjectPool<KvRequest>(new KvRequestPoolPolicy(bodies, request => _pool!.Return(request)), MaxPooledRequests);
+        _pool = new DefaultObjectPool<KvRequest>(new KvRequestPoolPolicy(request => _pool!.Return(request)), MaxPooledRequests);
     }
 
     public void Map(IEndpointRouteBuilder app)
@@ -107,9 +107,9 @@ internal sealed class KvEndpoints
                 "A DELETE of a range needs a 'prefix', 'start' or 'end' that is not empty. To delete every key, use start=%00.");
     }
 
-    private sealed class KvRequestPoolPolicy(BodyReader bodies, Action<KvRequest> returnToPool) : PooledObjectPolicy<KvRequest>
+    private sealed class KvRequestPoolPolicy(Action<KvRequest> returnToPool) : PooledObjectPolicy<KvRequest>
     {
-        public override KvRequest Create() => new(bodies.NewBuffer(), returnToPool);
+        public override KvRequest Create() => new(new BodyBuffer(), returnToPool);
 
         public override bool Return(KvRequest obj) => true;
     }

@@ -1,6 +1,5 @@
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
@@ -73,7 +72,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
             return null;
         }
 
-        return SlowClientLimiter.Check(context)
+        return context.CheckSendBuffer()
             ?? await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, revision, digest));
     }
 

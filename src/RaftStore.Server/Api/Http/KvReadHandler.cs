@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using RaftStore.Kv;
 using RaftStore.Node;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
@@ -48,7 +47,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         {
             // Move to the thread pool, because copying and sending a long value would block the I/O thread or the event loop.
             await context.NextTimeSlice();
-            if ((SlowClientLimiter.Check(context) ?? await store.Responses.HoldAsync(context, valueBytes)) is { } overloaded)
+            if ((context.CheckSendBuffer() ?? await store.Responses.HoldAsync(context, valueBytes)) is { } overloaded)
             {
                 return overloaded;
             }

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http.Extensions;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http.Dashboard;
@@ -47,7 +46,7 @@ internal sealed class DashboardFiles(CommonHeaders common)
             return new Problem(ProblemType.NotFound, "The dashboard has no such file. It begins at /ui/.");
         }
 
-        if (SlowClientLimiter.Check(context) is { } overloaded)
+        if (context.CheckSendBuffer() is { } overloaded)
         {
             return overloaded;
         }

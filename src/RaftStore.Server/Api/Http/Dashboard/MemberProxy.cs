@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using RaftStore.Cluster.Tls;
 using RaftStore.Contracts.Tls;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http.Dashboard;
@@ -68,8 +67,8 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
             return new Problem(ProblemType.Unauthenticated, $"{settings.Name} cannot pass your certificate on. Log in with a password or a token.");
         }
 
-        using BodyBuffer body = bodies.NewBuffer();
-        if ((Parameter.CheckQuery(request.Target, []) ?? SlowClientLimiter.Check(context)
+        using BodyBuffer body = new();
+        if ((Parameter.CheckQuery(request.Target, []) ?? context.CheckSendBuffer()
             ?? (HttpMethods.IsPost(method) ? await bodies.ReadJsonAsync(context, request.Policy, body) : null)) is { } refused)
         {
             return refused;

@@ -1,7 +1,6 @@
 using System.Text.Unicode;
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Leases;
 
@@ -164,7 +163,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
             return refused;
         }
 
-        if (SlowClientLimiter.Check(context) is { } overloaded)
+        if (context.CheckSendBuffer() is { } overloaded)
         {
             return overloaded;
         }

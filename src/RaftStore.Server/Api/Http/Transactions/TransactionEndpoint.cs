@@ -1,6 +1,5 @@
 using RaftStore.Contracts;
 using RaftStore.Kv;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http.Transactions;
@@ -24,7 +23,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
 
         // A transaction's response may be long, so refuse a client that already has too many unread responses. Refuse the client now, before the transaction
         // writes anything.
-        if ((invalid ?? TransactionParser.Parse(body, out transaction) ?? SlowClientLimiter.Check(context)) is { } refusedBefore)
+        if ((invalid ?? TransactionParser.Parse(body, out transaction) ?? context.CheckSendBuffer()) is { } refusedBefore)
         {
             return refusedBefore;
         }

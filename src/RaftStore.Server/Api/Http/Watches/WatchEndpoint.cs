@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Primitives;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
-using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Watches;
 
@@ -26,7 +25,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
 
     private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request) =>
         (Parse(context.Request.Headers, request.Target, out WatchQuery? query, out long? after, out TimeSpan progress)
-            ?? SlowClientLimiter.Check(context)) is { } refused
+            ?? context.CheckSendBuffer()) is { } refused
             ? new(refused) : SendAsync(context, watches.WatchAsync(request.Call, query!, after), progress);
 
     /// <summary>Streams a watch until it ends. Keep parameters and locals few, because every idle watch holds them in memory.</summary>

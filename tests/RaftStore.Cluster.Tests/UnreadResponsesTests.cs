@@ -7,14 +7,14 @@ namespace RaftStore.Cluster.Tests;
 /// <summary>Clients that send requests but do not read the responses.</summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Category", "Extended")]
-public sealed class SlowClientLimiterTests
+public sealed class UnreadResponsesTests
 {
     private const int ValueBytes = 100_000;
 
     [Theory]
     [InlineData("/v1/kv?prefix=long/")]
     [InlineData("/v1/kv/short")]
-    public async Task SlowClientLimiter_NodeWithLittleMemory_KeepsServing(string target)
+    public async Task UnreadResponses_NodeWithLittleMemory_KeepsServing(string target)
     {
         // Long elections, because this tests memory and not the speed of the machine.
         using var cluster = new TestCluster(1, "--heartbeat-interval", "200ms", "--election-timeout-min", "8s", "--election-timeout-max", "10s");

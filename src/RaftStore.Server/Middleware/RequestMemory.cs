@@ -1,0 +1,57 @@
+using RaftStore.Cluster.Limits;
+
+namespace RaftStore.Server.Middleware;
+
+/// <summary>The memory of one long request of either API. It is charged to the request's connection until the request ends.</summary>
+/// <param name="body">The reader of the request's body. Its pending read is cancelled if the request is aborted.</param>
+internal sealed class RequestMemory(MemoryLimiter requests, HttpContext context, PipeReader body) : IEvictable
+{
+    public static readonly Problem NoMemory = new(ProblemType.Overloaded, "This node's memory budget for requests is in use (--max-memory). Try again.");
+
+    private static readonly Problem TooSlow = new(ProblemType.Overloaded,
+        "This request arrived too slowly while others needed the node's memory (--max-memory). Try again.");
+
+    private MemoryLimiter.Permit? _permit;
+
+    /// <inheritdoc/>
+    public long SentBytes { get; set; }
+
+    /// <inheritdoc/>
+    public bool WaitsForClient { get; set; }
+
+    /// <summary>The error to respond with if the request was aborted; otherwise null.</summary>
+    public Problem? AbortReason { get; private set; }
+
+    /// <summary>Raises the request's memory to the given size, if there is capacity now.</summary>
+    public bool TryHold(long bytes) => _permit?.TryGrowTo(bytes) ?? Keep(requests.TryAcquire(ResponseMemoryLimiter.OwnerOf(context), bytes, this));
+
+    /// <summary>Raises the request's memory to the given size. Only a request without memory waits, so that requests never wait for each other.</summary>
+    public async ValueTask<bool> HoldAsync(long bytes, TimeSpan timeout) => _permit?.TryGrowTo(bytes)
+        ?? Keep(await requests.AcquireAsync(ResponseMemoryLimiter.OwnerOf(context), bytes, this, timeout, context.RequestAborted));
+
+    /// <summary>Releases the memory before the request ends.</summary>
+    public void Release() => _permit?.ShrinkTo(0);
+
+    /// <inheritdoc/>
+    public void Evict() => Abort(TooSlow);
+
+    /// <summary>Ends the wait for the rest of the body. Does nothing if the body has arrived.</summary>
+    public void Abort(Problem reason)
+    {
+        if (WaitsForClient)
+        {
+            AbortReason = reason;
+            body.CancelPendingRead();
+        }
+    }
+
+    private bool Keep(MemoryLimiter.Permit? permit)
+    {
+        if ((_permit = permit) is not null)
+        {
+            context.Response.RegisterForDispose(_permit);
+        }
+
+        return permit is not null;
+    }
+}
