@@ -1,10 +1,9 @@
 using System.Net.Sockets;
-using System.Security.Cryptography;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Transport;
+using RaftStore.Node.Codec;
 using RaftStore.Node.Messages;
 using RaftStore.Storage;
-using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Bootstrap;
 
@@ -17,27 +16,24 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     /// <summary>How often to exchange statuses with each initial member while no status changes, in milliseconds.</summary>
     private const int IntervalMs = 250;
 
-    /// <summary>The maximum number of concurrent bootstrap connections, including connections from unknown nodes. Further connections are closed.</summary>
-    private const int MaxServed = BootstrapCodec.MaxInitialMembers + 8;
-
     /// <summary>The shortest time between two progress lines in the log, in milliseconds.</summary>
     private const long ProgressMs = 1000;
 
-    private readonly object _gate = new();
+    private readonly Lock _gate = new();
     private readonly BootstrapProtocol _protocol;
     private readonly Action<NodeIdentity> _writeIdentity;
     private readonly Func<Member, IReadOnlyList<string>> _addressesOf;
     private readonly PeerLimits _limits;
-    private readonly PeerSockets _sockets;
+    private readonly BootstrapEnvironment _environment;
     private readonly ILogger _log;
     private readonly LogThrottle _unknownSenders = new(intervalMs: 10_000);
-    private readonly HashSet<PeerSocket> _dialled = [];
+    private readonly HashSet<IBootstrapConnection> _dialled = [];
+
+    /// <summary>One event for each dialling loop, set when this node has news.</summary>
+    private readonly List<AsyncResetEvent> _changes = [];
 
     // Guarded by _gate.
     private Action<BootstrapStep>? _onCompleted;
-    private Action<StorageException>? _onFailed;
-    private long _changes;
-    private int _served;
     private bool _isOver;
     private bool _isStopped;
     private string _detail = "";
@@ -50,16 +46,18 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     /// <param name="identity">The identity on disk.</param>
     /// <param name="writeIdentity">Makes an identity durable.</param>
     /// <param name="addressesOf">Addresses to try for an initial member, the most likely first; at least one. Called before every attempt.</param>
-    public BootstrapClient(PeerIdentity self, Configuration initialMembers, NodeIdentity? identity, Action<NodeIdentity> writeIdentity, Func<Member,
-        IReadOnlyList<string>> addressesOf, PeerLimits limits, PeerSockets sockets, ILogger log)
+    public BootstrapClient(PeerIdentity self, Configuration initialMembers, NodeIdentity? identity, Action<NodeIdentity> writeIdentity,
+        Func<Member, IReadOnlyList<string>> addressesOf, BootstrapEnvironment environment)
     {
         Self = self;
-        _protocol = new BootstrapProtocol(self.Name, initialMembers, identity, NextRandom);
+
+        // The first hexadecimal digit of an id is never 0. If the cluster id began with a zero, etcdctl and kvctl would print it differently.
+        _protocol = new BootstrapProtocol(self.Name, initialMembers, identity, () => environment.NextRandom() | (1UL << 60));
         _writeIdentity = writeIdentity;
         _addressesOf = addressesOf;
-        _limits = limits;
-        _sockets = sockets;
-        _log = log;
+        _environment = environment;
+        _limits = environment.Peers.Limits;
+        _log = environment.Peers.Log;
         _isOver = identity is { State: BootstrapPhase.Formed };
     }
 
@@ -95,54 +93,40 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 
     /// <summary>Runs the protocol steps that need no peer, and starts connecting to the other initial members.</summary>
     /// <param name="onCompleted">Called once when the bootstrap ends, with <see cref="BootstrapAction.Formed"/> or <see cref="BootstrapAction.Stop"/>. The
-    /// callback must not block.</param>
-    /// <param name="onFailed">Called instead of <paramref name="onCompleted"/> if the identity cannot be written to disk. The callback must not block.</param>
-    public void Start(Action<BootstrapStep> onCompleted, Action<StorageException> onFailed)
+    /// callback must not block. It is not called if the identity cannot be written to disk, which is fatal.</param>
+    public void Start(Action<BootstrapStep> onCompleted)
     {
         lock (_gate)
         {
             _onCompleted = onCompleted;
-            _onFailed = onFailed;
             Drive();
-        }
-
-        foreach (Member other in _protocol.Others)
-        {
-            Thread thread = new(() => Dial(other), maxStackSize: 256 << 10) { IsBackground = true, Name = $"forming with {other.Name}" };
-            thread.Start();
+            foreach (Member other in _protocol.Others)
+            {
+                AsyncResetEvent changed = new(_environment.Time);
+                _changes.Add(changed);
+                _environment.Start(() => DialAsync(other, changed));
+            }
         }
     }
 
-    /// <summary>Responds to an initial member until its requests stop. This method blocks, so it runs on the connection's own thread.</summary>
-    /// <exception cref="HandshakeException">The message is not a bootstrap status, or it names a different sender than the handshake did.</exception>
-    /// <exception cref="SocketException">The connection broke.</exception>
-    public void Serve(PeerSocket socket, string sender)
+    /// <inheritdoc/>
+    public byte[] Respond(string sender, byte[] message)
     {
+        BootstrapStatus status = BootstrapCodec.DecodeFrom(sender, message);
         lock (_gate)
         {
-            if (_served == MaxServed)
+            if (_isOver && !status.IsFormed && status.Cluster == ClusterId.None && _unknownSenders.TryPass(_environment.NowMs, out _))
             {
-                throw new HandshakeException($"{MaxServed} initial members are connected already");
+                BootstrapLog.EmptyInitialMember(_log, status.From);
             }
 
-            _served++;
-        }
+            if (_isStopped)
+            {
+                throw new HandshakeException("this bootstrap attempt has ended");
+            }
 
-        try
-        {
-            while (HandshakeFrames.Read(socket, BootstrapCodec.MaxLengthBytes, _limits.SilenceTimeoutMs) is { } bytes)
-            {
-                BootstrapStatus status = BootstrapCodec.DecodeFrom(sender, bytes);
-                NoteLostDisk(status);
-                socket.SendAll(HandshakeFrames.Encode(BootstrapCodec.Encode(Respond(status))), _limits.HandshakeTimeoutMs);
-            }
-        }
-        finally
-        {
-            lock (_gate)
-            {
-                _served--;
-            }
+            Take(status);
+            return BootstrapCodec.Encode(_protocol.ResponseTo(status));
         }
     }
 
@@ -152,41 +136,25 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         lock (_gate)
         {
             _isStopped = true;
-            foreach (PeerSocket socket in _dialled)
+            foreach (IBootstrapConnection connection in _dialled)
             {
-                socket.Dispose();
+                connection.Dispose();
             }
 
-            Monitor.PulseAll(_gate);
-        }
-    }
-
-    /// <summary>A random id whose first hexadecimal digit is not 0. If the cluster id began with a zero, etcdctl and kvctl would print it
-    /// differently.</summary>
-    private static ulong NextRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | (1UL << 60);
-
-    private BootstrapStatus Respond(BootstrapStatus status)
-    {
-        lock (_gate)
-        {
-            if (_isStopped)
-            {
-                throw new HandshakeException("this bootstrap attempt has ended");
-            }
-
-            Take(status);
-            return _protocol.ResponseTo(status);
+            WakeDiallers();
         }
     }
 
     /// <summary>The caller must hold <see cref="_gate"/>.</summary>
+    private void WakeDiallers() => _changes.ForEach(changed => changed.Set());
+
+    /// <summary>The caller must hold <see cref="_gate"/>.</summary>
     private void Take(BootstrapStatus status)
     {
-        if (_protocol.Receive(status, Environment.TickCount64))
+        if (_protocol.Receive(status, _environment.NowMs))
         {
             Drive();
-            _changes++;
-            Monitor.PulseAll(_gate);
+            WakeDiallers();
         }
 
         NoteProgress();
@@ -213,10 +181,10 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
             _isOver = true;
             _onCompleted?.Invoke(step);
         }
-        catch (StorageException e)
+        catch (Exception e)
         {
             _isOver = true;
-            _onFailed?.Invoke(e);
+            _environment.Fail(e);
         }
     }
 
@@ -224,8 +192,6 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     {
         _writeIdentity(identity);
         BootstrapLog.IdentityWritten(_log, identity.Cluster, identity.Name, identity.Node, identity.State);
-        _changes++;
-        Monitor.PulseAll(_gate);
     }
 
     private void NoteProgress()
@@ -236,7 +202,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
             return;
         }
 
-        long nowMs = Environment.TickCount64;
+        long nowMs = _environment.NowMs;
         _detail = _protocol.Describe(nowMs);
         bool mayLog = _loggedMs == long.MinValue || nowMs - _loggedMs >= ProgressMs;
         if (mayLog && !string.Equals(_detail, _loggedDetail, StringComparison.Ordinal))
@@ -247,16 +213,16 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    private void Dial(Member other)
+    private async Task DialAsync(Member other, AsyncResetEvent changed)
     {
-        Backoff delay = new(_limits.RedialMinMs, _limits.RedialMaxMs, Random.Shared.NextDouble);
+        Backoff delay = new(_limits.RedialMinMs, _limits.RedialMaxMs, _environment.NextFraction);
         for (int attempt = 0; ; attempt++)
         {
-            string error = "";
+            string error;
             try
             {
                 IReadOnlyList<string> addresses = _addressesOf(other);
-                ExchangeUntilCompleted(other, addresses[attempt % addresses.Count], delay);
+                await ExchangeUntilCompletedAsync(other, addresses[attempt % addresses.Count], delay, changed);
                 return;
             }
             catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
@@ -273,89 +239,64 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 
                 _protocol.RecordError(other.Name, error);
                 NoteProgress();
-                Monitor.Wait(_gate, delay.Next());
+                changed.Reset();
             }
+
+            await changed.WaitAsync(delay.Next());
         }
     }
 
-    private void ExchangeUntilCompleted(Member other, string address, Backoff delay)
+    private async Task ExchangeUntilCompletedAsync(Member other, string address, Backoff delay, AsyncResetEvent changed)
     {
-        using PeerSocket socket = _sockets.Connect(address, _limits.ConnectTimeoutMs);
-        Track(socket);
+        using IBootstrapConnection connection = await _environment.Network.ConnectAsync(other, address, _limits.ConnectTimeoutMs);
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_isStopped, this);
+            _dialled.Add(connection);
+        }
+
         try
         {
-            socket.CheckIsOf(other.Name, other.PeerAddress, address);
             HandshakeRequest request = HandshakeRules.CreateBootstrapRequest(Self, other.Name);
-            socket.SendAll(HandshakeFrames.Encode(request), _limits.HandshakeTimeoutMs);
-            HandshakeRules.CheckResponse(HandshakeFrames.ReadResponse(socket, _limits.HandshakeTimeoutMs), request);
+            byte[]? response = await connection.AskAsync(ProtobufMessages.Encode(request), HandshakeFrames.MaxRequestBytes, _limits.HandshakeTimeoutMs);
+            HandshakeRules.CheckResponse(HandshakeFrames.ParseResponse(response), request);
             delay.Reset();
-            bool isLast;
-            do
+            while (!await ExchangeOnceAsync(connection, other, changed))
             {
-                isLast = ExchangeOnce(socket, other);
+                await changed.WaitAsync(IntervalMs);
             }
-            while (!isLast);
         }
         finally
         {
             lock (_gate)
             {
-                _dialled.Remove(socket);
+                _dialled.Remove(connection);
             }
         }
     }
 
-    /// <summary>Sends this node's status, receives the peer's status, and waits until it is time for the next exchange.</summary>
+    /// <summary>Sends this node's status, and receives the peer's status.</summary>
     /// <returns>True if no further status exchange with this peer is needed. The final status message tells the peer that this node has formed its cluster or
     /// is stopping.</returns>
-    private bool ExchangeOnce(PeerSocket socket, Member other)
+    private async Task<bool> ExchangeOnceAsync(IBootstrapConnection connection, Member other, AsyncResetEvent changed)
     {
-        byte[] frame;
+        byte[] message;
         bool isLast;
-        long told;
         lock (_gate)
         {
             isLast = _isOver || _isStopped;
-            told = _changes;
-            frame = HandshakeFrames.Encode(BootstrapCodec.Encode(_protocol.StatusFor(other.Name)));
+            changed.Reset();
+            message = BootstrapCodec.Encode(_protocol.StatusFor(other.Name));
         }
 
-        socket.SendAll(frame, _limits.HandshakeTimeoutMs);
-        byte[] response = HandshakeFrames.Read(socket, BootstrapCodec.MaxLengthBytes, _limits.HandshakeTimeoutMs)
+        byte[] response = await connection.AskAsync(message, BootstrapCodec.MaxLengthBytes, _limits.HandshakeTimeoutMs)
             ?? throw new HandshakeException("the connection was closed");
         BootstrapStatus status = BootstrapCodec.DecodeFrom(other.Name, response);
         lock (_gate)
         {
             Take(status);
-            if (!isLast && !_isOver && !_isStopped && told == _changes)
-            {
-                Monitor.Wait(_gate, IntervalMs);
-            }
         }
 
         return isLast;
-    }
-
-    private void Track(PeerSocket socket)
-    {
-        lock (_gate)
-        {
-            ObjectDisposedException.ThrowIf(_isStopped, this);
-            _dialled.Add(socket);
-        }
-    }
-
-    private void NoteLostDisk(BootstrapStatus status)
-    {
-        bool isFormed;
-        lock (_gate)
-        {
-            isFormed = _isOver;
-        }
-
-        if (isFormed && !status.IsFormed && status.Cluster == ClusterId.None && _unknownSenders.TryPass(Environment.TickCount64, out _))
-        {
-            BootstrapLog.EmptyInitialMember(_log, status.From);
-        }
     }
 }

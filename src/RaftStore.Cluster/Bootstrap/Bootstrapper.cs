@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Security.Cryptography;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node.Messages;
@@ -20,10 +19,9 @@ internal sealed class Bootstrapper : IDisposable
     private readonly DataDirectory _directory;
     private readonly NodeIdentity? _identity;
     private readonly PeerIdentity _self;
-    private readonly PeerNetwork _network;
+    private readonly BootstrapEnvironment _environment;
     private readonly ILogger _log;
     private readonly Action<NodeIdentity> _run;
-    private readonly Action<Exception> _fail;
     private readonly BootstrapState _state;
 
     /// <summary>The lock that serializes the bootstrap steps and the shutdown, so that no step starts after the shutdown.</summary>
@@ -31,7 +29,7 @@ internal sealed class Bootstrapper : IDisposable
     private readonly DiscoveryClient? _discovery;
     private BootstrapClient? _bootstrap;
     private JoinClient? _join;
-    private PeerTransport? _transport;
+    private Func<Configuration>? _members;
     private ImmutableArray<string> _joinUrls;
     private bool _isStopped; // under _gate
 
@@ -39,27 +37,24 @@ internal sealed class Bootstrapper : IDisposable
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The identity in the data directory; null if the directory is empty.</param>
     /// <param name="initialMembers">The members in <c>--cluster</c>; without that flag, only this node.</param>
-    /// <param name="network">The limits, sockets and log of the peer connections.</param>
     /// <param name="run">Runs the node. Called once the node belongs to a cluster and its identity is on disk. The callback may block.</param>
-    /// <param name="fail">Called if a fatal error prevents this node from forming or joining a cluster.</param>
-    public Bootstrapper(ServerSettings settings, DataDirectory directory, NodeIdentity? identity, Configuration initialMembers, PeerNetwork network,
-        ILogger log, Action<NodeIdentity> run, Action<Exception> fail)
+    public Bootstrapper(ServerSettings settings, DataDirectory directory, NodeIdentity? identity, Configuration initialMembers,
+        BootstrapEnvironment environment, ILogger log, Action<NodeIdentity> run)
     {
+        PeerNetwork network = environment.Peers;
         _settings = settings;
         _directory = directory;
         _identity = identity;
         _self = new PeerIdentity(ClusterId.None, NodeId.None, settings.Name, settings.Advertise, settings.PeerAdvertise);
-        _network = network;
+        _environment = environment;
         _log = log;
         _run = run;
-        _fail = fail;
         _joinUrls = settings.Join;
         PeerDiscovery? discovery = null;
         if (settings.Discover is { } target)
         {
-            IHostResolver resolver = target.Server is { } server ? new DnsServerResolver(server) : new SystemResolver();
             discovery = new PeerDiscovery(settings.Name, settings.PeerAdvertise, network.Incarnation, settings.BootstrapExpect);
-            _discovery = new DiscoveryClient(target, resolver, _self, discovery, network) { Unserved = UnboundAddressFilter.Of(settings.PeerListen) };
+            _discovery = new DiscoveryClient(target, _self, discovery, environment) { Unserved = UnboundAddressFilter.Of(settings.PeerListen) };
         }
 
         PeerInfo self = new()
@@ -103,22 +98,29 @@ internal sealed class Bootstrapper : IDisposable
         }
         else if (_discovery is not null)
         {
-            _bootstrap?.Start(OnBootstrapped, _fail);
+            _bootstrap?.Start(OnBootstrapped);
             _discovery.Start(Conclude);
         }
         else
         {
-            _bootstrap!.Start(OnBootstrapped, _fail);
-            _ = Task.Run(WaitToBeAddedAsync);
+            _bootstrap!.Start(OnBootstrapped);
+            _environment.Start(WaitToBeAddedAsync);
         }
     }
 
     /// <summary>Passes the connections of members to the running node's transport from now on.</summary>
     public void Enter(PeerTransport transport)
     {
-        Volatile.Write(ref _transport, transport);
-        _state.BecameMember(transport.Self.Cluster, transport.Self.Id);
+        BecameMember(transport.Self.Cluster, transport.Self.Id, () => transport.Members);
         Acceptor.Open(transport);
+    }
+
+    /// <summary>Ends the search for a cluster, and responds to probes as a member from now on.</summary>
+    /// <param name="members">Returns the members as of the last applied entry.</param>
+    public void BecameMember(ClusterId cluster, NodeId id, Func<Configuration> members)
+    {
+        Volatile.Write(ref _members, members);
+        _state.BecameMember(cluster, id);
         _discovery?.Settle();
     }
 
@@ -147,11 +149,9 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    private static ulong NextRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
-
-    private PeerInfo RespondToProbe(string asker, string address) => _state.RespondToProbe(asker, address, Environment.TickCount64) with
+    private PeerInfo RespondToProbe(string asker, string address) => _state.RespondToProbe(asker, address, _environment.NowMs) with
     {
-        ExpectsSender = Volatile.Read(ref _transport) is { } transport && Expects(transport.Members, asker, address),
+        ExpectsSender = Volatile.Read(ref _members) is { } members && Expects(members(), asker, address),
     };
 
     /// <summary>A cluster expects the learners that an operator has added. A cluster that began with this node alone, as a restored one does, also expects the
@@ -165,7 +165,7 @@ internal sealed class Bootstrapper : IDisposable
     {
         while (!Volatile.Read(ref _isStopped) && _directory.Identity is null && !await JoinIfExpectedAsync())
         {
-            await Task.Delay(ProbeIntervalMs);
+            await Task.Delay(TimeSpan.FromMilliseconds(ProbeIntervalMs), _environment.Time);
         }
     }
 
@@ -174,8 +174,8 @@ internal sealed class Bootstrapper : IDisposable
     /// <returns>True if this node is joining the cluster.</returns>
     private async Task<bool> JoinIfExpectedAsync()
     {
-        PeerProbeResult[] probes = await Task.WhenAll((Volatile.Read(ref _bootstrap)?.OthersIfFormed ?? [])
-            .Select(other => PeerProbeResult.AskAsync(_self, other.PeerAddress, ProbeIntervalMs, _network.Sockets)));
+        ProbeResult[] probes = await Task.WhenAll((Volatile.Read(ref _bootstrap)?.OthersIfFormed ?? [])
+            .Select(other => _environment.ProbeAsync(_self, other.PeerAddress, ProbeIntervalMs, limitMs: ProbeIntervalMs + 200)));
         ImmutableArray<string> urls = [.. probes.Where(probe => probe.Node is { ExpectsSender: true }).Select(probe => probe.Node!.ClientAddress)];
         if (!urls.IsEmpty && _directory.Identity is null)
         {
@@ -189,7 +189,7 @@ internal sealed class Bootstrapper : IDisposable
     /// <summary>Starts the bootstrap protocol with these initial members.</summary>
     private BootstrapClient Form(Configuration initialMembers, NodeIdentity? identity)
     {
-        BootstrapClient bootstrap = new(_self, initialMembers, identity, WriteIdentity, AddressesOf, _network.Limits, _network.Sockets, _network.Log);
+        BootstrapClient bootstrap = new(_self, initialMembers, identity, WriteIdentity, AddressesOf, _environment);
         Volatile.Write(ref _bootstrap, bootstrap);
         Acceptor.Open(bootstrap);
         return bootstrap;
@@ -219,7 +219,7 @@ internal sealed class Bootstrapper : IDisposable
             }
             catch (Exception e)
             {
-                _fail(e);
+                _environment.Fail(e);
             }
         }
     }
@@ -237,7 +237,7 @@ internal sealed class Bootstrapper : IDisposable
                 Configuration initialMembers = _state.InitialMembers!;
                 DiscoveryLog.Bootstrapping(_log, _self.Name, string.Join(", ", initialMembers.Voters.Select(member => $"{member.Name}={member.PeerAddress}")),
                     _settings.Discover!.ToString());
-                Form(initialMembers, _directory.Identity).Start(OnBootstrapped, _fail);
+                Form(initialMembers, _directory.Identity).Start(OnBootstrapped);
                 break;
             case BootstrapTransition.Abort:
                 EndBootstrap();
@@ -268,22 +268,15 @@ internal sealed class Bootstrapper : IDisposable
                 $"it belongs to an initial member of a cluster that was never formed. Remove it, or start {_settings.Name} with --cluster");
         }
 
-        ulong instance = _directory.GetOrCreateInstance(NextRandom);
-        JoinClient join = new(_settings, instance, () => _joinUrls, _network.Sockets.Credentials, _log);
+        ulong instance = _directory.GetOrCreateInstance(_environment.NextRandom);
+        JoinClient join = new(_settings, instance, () => _joinUrls, _environment, _log);
         _state.Joining(instance);
         Volatile.Write(ref _join, join);
-        _ = Task.Run(async () =>
+        _environment.Start(async () =>
         {
-            try
+            if (await join.RunAsync() is { } taken && TryWriteJoinedIdentity(taken))
             {
-                if (await join.RunAsync().ConfigureAwait(false) is { } taken && TryWriteJoinedIdentity(taken))
-                {
-                    _run(taken);
-                }
-            }
-            catch (Exception e)
-            {
-                _fail(e);
+                _run(taken);
             }
         });
     }
@@ -304,34 +297,16 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    private void OnBootstrapped(BootstrapStep step)
+    /// <summary>Continues in the background, because the caller has to serve other initial members.</summary>
+    private void OnBootstrapped(BootstrapStep step) => _environment.Start(async () =>
     {
-        if (step.Action == BootstrapAction.Stop)
+        if (step.Action == BootstrapAction.Formed)
         {
-            _ = Task.Run(async () =>
-            {
-                if (!await JoinIfExpectedAsync())
-                {
-                    _fail(new DataDirectoryException(_settings.DataPath, -1, step.Reason!));
-                }
-            });
-            return;
+            _run(step.Identity!);
         }
-
-        // Start the node on a new thread, because this thread has to serve other initial members.
-        Thread thread = new(() => RunAfterBootstrap(step.Identity!)) { IsBackground = true, Name = "node start" };
-        thread.Start();
-    }
-
-    private void RunAfterBootstrap(NodeIdentity identity)
-    {
-        try
+        else if (!await JoinIfExpectedAsync())
         {
-            _run(identity);
+            _environment.Fail(new DataDirectoryException(_settings.DataPath, -1, step.Reason!));
         }
-        catch (Exception e)
-        {
-            _fail(e);
-        }
-    }
+    });
 }

@@ -1,13 +1,13 @@
-using System.Net;
 using System.Net.Sockets;
 using RaftStore.Cluster.Settings;
-using RaftStore.Cluster.Transport;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Repeatedly probes every address of a DNS name, on its own thread. While this node has no cluster, discovery looks for initial members or a cluster
-/// to join. Once this node has a cluster, discovery looks for members whose addresses have changed.</summary>
-internal sealed class DiscoveryClient : IDisposable
+/// <summary>Repeatedly probes every address of a DNS name. While this node has no cluster, discovery looks for initial members or a cluster to join. Once this
+/// node has a cluster, discovery looks for members whose addresses have changed.</summary>
+/// <param name="target">The DNS name and port.</param>
+/// <param name="discovery">Decides what to do while this node has no cluster.</param>
+internal sealed class DiscoveryClient(DiscoveryTarget target, PeerIdentity self, PeerDiscovery discovery, BootstrapEnvironment environment) : IDisposable
 {
     /// <summary>Time between two rounds, in milliseconds. Random jitter shortens the pause by up to half, so that nodes do not probe at the same
     /// time.</summary>
@@ -20,13 +20,8 @@ internal sealed class DiscoveryClient : IDisposable
     /// <summary>Timeout for a response, in milliseconds. All nodes are probed in parallel.</summary>
     private const int ResponseTimeoutMs = 2000;
 
-    private readonly object _gate = new();
-    private readonly DiscoveryTarget _target;
-    private readonly IHostResolver _resolver;
-    private readonly PeerIdentity _self;
-    private readonly PeerDiscovery _discovery;
-    private readonly PeerNetwork _network;
-    private readonly Thread _thread;
+    private readonly Lock _gate = new();
+    private readonly AsyncResetEvent _changed = new(environment.Time);
     private volatile string _detail = "looking for other nodes through DNS";
 
     // Guarded by _gate.
@@ -34,21 +29,6 @@ internal sealed class DiscoveryClient : IDisposable
     private bool _isWanted;
     private long _lastRoundMs = long.MinValue;
     private bool _isStopped;
-
-    /// <summary>Creates the client. It sends nothing yet.</summary>
-    /// <param name="target">The DNS name and port.</param>
-    /// <param name="resolver">Resolves the name.</param>
-    /// <param name="discovery">Decides what to do while this node has no cluster.</param>
-    /// <param name="network">Limits, counters and log.</param>
-    public DiscoveryClient(DiscoveryTarget target, IHostResolver resolver, PeerIdentity self, PeerDiscovery discovery, PeerNetwork network)
-    {
-        _target = target;
-        _resolver = resolver;
-        _self = self;
-        _discovery = discovery;
-        _network = network;
-        _thread = new Thread(Run) { IsBackground = true, Name = "discovery" };
-    }
 
     /// <summary>This node's <see cref="UnboundAddressFilter"/>.</summary>
     public required IReadOnlyList<string> Unserved { get; init; }
@@ -60,12 +40,12 @@ internal sealed class DiscoveryClient : IDisposable
     public string Detail => _detail;
 
     /// <summary>Starts probing.</summary>
-    /// <param name="conclude">Receives the result of each discovery round until this node has a cluster (see <see cref="Settle"/>). The callback runs on the
-    /// discovery thread. Pass null if this node already belongs to a cluster.</param>
+    /// <param name="conclude">Receives the result of each discovery round until this node has a cluster (see <see cref="Settle"/>). Pass null if this node
+    /// already belongs to a cluster.</param>
     public void Start(Action<DiscoveryStep>? conclude)
     {
         _conclude = conclude;
-        _thread.Start();
+        environment.Start(RunAsync);
     }
 
     /// <summary>Ends the search, because this node has a cluster. Later discovery rounds run only on request (see <see cref="Want"/>).</summary>
@@ -83,7 +63,7 @@ internal sealed class DiscoveryClient : IDisposable
         lock (_gate)
         {
             _isWanted = true;
-            Monitor.PulseAll(_gate);
+            _changed.Set();
         }
     }
 
@@ -93,16 +73,20 @@ internal sealed class DiscoveryClient : IDisposable
         lock (_gate)
         {
             _isStopped = true;
-            Monitor.PulseAll(_gate);
+            _changed.Set();
         }
     }
 
-    private void Run()
+    private async Task RunAsync()
     {
-        while (WaitForRound())
+        while (await WaitForRoundAsync())
         {
-            (string[] shown, string error) = Resolve();
-            ProbeResult[] results = UnboundAddressFilter.Exclude(Ask(_discovery.AddressesToProbe(shown)), Unserved);
+            (string[] shown, string error) = await ResolveAsync();
+
+            // A probe has two timeouts: one to connect, and one for the response. Only a hung DNS lookup can make a probe take longer than their sum.
+            ProbeResult[] probes = await Task.WhenAll(discovery.AddressesToProbe(shown)
+                .Select(address => environment.ProbeAsync(self, address, ResponseTimeoutMs, limitMs: 2 * ResponseTimeoutMs)));
+            ProbeResult[] results = UnboundAddressFilter.Exclude(probes, Unserved);
             Book.Note(results);
             Action<DiscoveryStep>? conclude;
             lock (_gate)
@@ -112,80 +96,56 @@ internal sealed class DiscoveryClient : IDisposable
 
             if (conclude is not null)
             {
-                DiscoveryStep step = _discovery.CompleteRound(results, shown, error, Environment.TickCount64);
+                DiscoveryStep step = discovery.CompleteRound(results, shown, error, environment.NowMs);
                 Note(step.Detail);
                 conclude(step);
             }
         }
     }
 
-    private bool WaitForRound()
+    private async Task<bool> WaitForRoundAsync()
     {
-        lock (_gate)
+        int jitterMs = (int)(PauseMs / 2 * environment.NextFraction());
+        while (true)
         {
-            int jitterMs = Random.Shared.Next(PauseMs / 2);
-            while (!_isStopped)
+            long leftMs;
+            lock (_gate)
             {
+                if (_isStopped)
+                {
+                    return false;
+                }
+
                 // Discovery runs continuously until this node has a cluster, and afterwards only on request.
                 bool isDue = _conclude is not null || _isWanted;
                 int pauseMs = _conclude is not null ? PauseMs - jitterMs : SettledPauseMs;
-                long leftMs = _lastRoundMs == long.MinValue ? 0 : _lastRoundMs + pauseMs - Environment.TickCount64;
+                leftMs = _lastRoundMs == long.MinValue ? 0 : _lastRoundMs + pauseMs - environment.NowMs;
                 if (leftMs <= 0 && isDue)
                 {
                     _isWanted = false;
-                    _lastRoundMs = Environment.TickCount64;
+                    _lastRoundMs = environment.NowMs;
                     return true;
                 }
 
-                Monitor.Wait(_gate, leftMs > 0 ? (int)leftMs : SettledPauseMs);
+                _changed.Reset();
             }
 
-            return false;
+            await _changed.WaitAsync(leftMs > 0 ? leftMs : Timeout.Infinite);
         }
     }
 
-    private (string[] Shown, string Error) Resolve()
+    private async Task<(string[] Shown, string Error)> ResolveAsync()
     {
         try
         {
-            string[] shown = [.. _resolver.Resolve(_target.Name)
-                .Select(address => new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, _target.Port).ToString())
-                .Distinct(StringComparer.Ordinal)
-                .Order(StringComparer.Ordinal)
-                .Take(PeerDiscovery.MaxProbed)];
-            return (shown, shown.Length == 0 ? $"DNS has no address for {_target.Name}" : "");
+            string[] listed = await environment.Network.ResolveAsync(target);
+            string[] shown = [.. listed.Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal).Take(PeerDiscovery.MaxProbed)];
+            return (shown, shown.Length == 0 ? $"DNS has no address for {target.Name}" : "");
         }
         catch (SocketException e)
         {
-            return ([], $"cannot resolve {_target.Name}: {e.Message}");
+            return ([], $"cannot resolve {target.Name}: {e.Message}");
         }
-    }
-
-    private ProbeResult[] Ask(IReadOnlyList<string> addresses)
-    {
-        ProbeResult?[] results = new ProbeResult?[addresses.Count];
-        Thread[] threads = [.. Enumerable.Range(0, addresses.Count)
-            .Select(index => new Thread(() => Volatile.Write(ref results[index], Ask(addresses[index])), maxStackSize: 256 << 10) { IsBackground = true,
-            Name = $"asking {addresses[index]}" })];
-        foreach (Thread thread in threads)
-        {
-            thread.Start();
-        }
-
-        // A probe has two timeouts: one to connect, and one for the response. Only a hung DNS lookup can make a probe take longer than the sum of its timeouts.
-        long deadlineMs = Environment.TickCount64 + (2 * ResponseTimeoutMs);
-        foreach (Thread thread in threads)
-        {
-            thread.Join((int)Math.Max(0, deadlineMs - Environment.TickCount64));
-        }
-
-        return [.. addresses.Select((address, index) => Volatile.Read(ref results[index]) ?? new ProbeResult(address, null, "no response in time"))];
-    }
-
-    private ProbeResult Ask(string address)
-    {
-        PeerProbeResult probe = PeerProbeResult.Ask(_self, address, ResponseTimeoutMs, _network.Sockets);
-        return new ProbeResult(address, probe.Node, probe.Error);
     }
 
     private void Note(string detail)
@@ -193,7 +153,7 @@ internal sealed class DiscoveryClient : IDisposable
         if (!string.Equals(detail, _detail, StringComparison.Ordinal))
         {
             _detail = detail;
-            DiscoveryLog.Discovering(_network.Log, _self.Name, _target.ToString(), detail);
+            DiscoveryLog.Discovering(environment.Peers.Log, self.Name, target.ToString(), detail);
         }
     }
 }

@@ -1,63 +1,27 @@
 using System.Globalization;
 using System.Net;
-using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Text.Json;
 using RaftStore.Cluster.Settings;
-using RaftStore.Cluster.Tls;
 using RaftStore.Contracts;
-using RaftStore.Contracts.Tls;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>Asks a running cluster to add this node (<c>--join</c> or DNS). Retries until a member accepts or permanently rejects the request.</summary>
-internal sealed class JoinClient : IDisposable
+/// <param name="instance">The instance id of this node's data directory. The caller must already have written the instance id to disk.</param>
+/// <param name="urls">Returns the members' client addresses; called for every attempt.</param>
+internal sealed class JoinClient(ServerSettings settings, ulong instance, Func<IReadOnlyList<string>> urls, BootstrapEnvironment environment, ILogger log)
+    : IDisposable
 {
     /// <summary>Time between two attempts, in milliseconds.</summary>
     private const int PauseMs = 500;
 
-    /// <summary>The longest response accepted: enough for a configuration with a thousand members.</summary>
-    private const int MaxResponseBytes = 4 << 20;
-
     private const string NoResponse = "it closed the connection without an HTTP response; use the member's client URL, not its peer address";
 
-    private readonly ServerSettings _settings;
-    private readonly ulong _instance;
-    private readonly Func<IReadOnlyList<string>> _urls;
-    private readonly ILogger _log;
-    private readonly HttpClient _client;
     private readonly CancellationTokenSource _stop = new();
     private volatile string _detail = "asking the cluster to add this node";
-
-    /// <summary>Creates the client. It sends nothing yet.</summary>
-    /// <param name="instance">The instance id of this node's data directory. The caller must already have written the instance id to disk.</param>
-    /// <param name="urls">Returns the members' client addresses; called for every attempt.</param>
-    /// <param name="credentials">This node's certificate and trusted CAs, for members that use TLS.</param>
-    public JoinClient(ServerSettings settings, ulong instance, Func<IReadOnlyList<string>> urls, TlsCredentials? credentials, ILogger log)
-    {
-        _settings = settings;
-        _instance = instance;
-        _urls = urls;
-        _log = log;
-        SocketsHttpHandler handler = new() { AllowAutoRedirect = false, UseProxy = false };
-        if (credentials is not null)
-        {
-            handler.SslOptions.ClientCertificateContext = credentials.Certificate;
-            handler.SslOptions.Trust(credentials.Authorities!);
-        }
-
-        _client = new HttpClient(handler)
-        {
-            Timeout = TimeSpan.FromMilliseconds(2 * settings.RequestTimeoutMs),
-            MaxResponseContentBufferSize = MaxResponseBytes,
-        };
-        if (settings.JoinToken is { } token)
-        {
-            _client.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", token);
-        }
-    }
 
     /// <summary>What this node is waiting for, in one sentence. Any thread may read this property.</summary>
     public string Detail => _detail;
@@ -71,7 +35,7 @@ internal sealed class JoinClient : IDisposable
         {
             while (true)
             {
-                foreach (string url in _urls())
+                foreach (string url in urls())
                 {
                     if (await AskAsync(url) is { } identity)
                     {
@@ -79,7 +43,7 @@ internal sealed class JoinClient : IDisposable
                     }
                 }
 
-                await Task.Delay(PauseMs, _stop.Token);
+                await Task.Delay(TimeSpan.FromMilliseconds(PauseMs), environment.Time, _stop.Token);
             }
         }
         catch (OperationCanceledException) when (_stop.IsCancellationRequested)
@@ -95,10 +59,9 @@ internal sealed class JoinClient : IDisposable
     {
         try
         {
-            using HttpRequestMessage request = new(HttpMethod.Post, url.TrimEnd('/') + "/v1/cluster/members") { Content = Body() };
-            using HttpResponseMessage response = await _client.SendAsync(request, _stop.Token);
-            string text = await response.Content.ReadAsStringAsync(_stop.Token);
-            if (response.IsSuccessStatusCode)
+            (HttpStatusCode status, string text) = await environment.Network.PostAsync(
+                url.TrimEnd('/') + "/v1/cluster/members", Body(), 2 * settings.RequestTimeoutMs, _stop.Token);
+            if (status is >= HttpStatusCode.OK and < HttpStatusCode.MultipleChoices)
             {
                 return Read(text);
             }
@@ -107,13 +70,13 @@ internal sealed class JoinClient : IDisposable
             // it.
             ProblemResponse? problem = ReadProblem(text);
             string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
-                : problem?.Detail ?? $"it responded with status {(int)response.StatusCode}";
+                : problem?.Detail ?? $"it responded with status {(int)status}";
 
             // Retry a "member unreachable" error, because this node's address may not be resolvable yet.
             bool mayPass = problem?.Type == ErrorTypes.MemberUnreachable;
-            if (!mayPass && response.StatusCode is HttpStatusCode.Conflict or HttpStatusCode.BadRequest or HttpStatusCode.NotFound)
+            if (!mayPass && status is HttpStatusCode.Conflict or HttpStatusCode.BadRequest or HttpStatusCode.NotFound)
             {
-                throw new DataDirectoryException(_settings.DataPath, -1, $"the cluster refuses to add {_settings.Name}: {reason.TrimEnd('.')} (says {url})");
+                throw new DataDirectoryException(settings.DataPath, -1, $"the cluster refuses to add {settings.Name}: {reason.TrimEnd('.')} (says {url})");
             }
 
             Note($"{url}: {reason}");
@@ -133,20 +96,18 @@ internal sealed class JoinClient : IDisposable
         if (!string.Equals(detail, _detail, StringComparison.Ordinal))
         {
             _detail = detail;
-            BootstrapLog.Joining(_log, detail);
+            BootstrapLog.Joining(log, detail);
         }
     }
 
-    private ByteArrayContent Body()
+    private byte[] Body()
     {
-        bool hasPlacement = _settings.Zone.Length > 0 || _settings.LeaderPriority != 0;
-        AddMemberRequest member = new(_settings.Name, _settings.PeerAdvertise, _settings.Advertise,
-            Instance: _instance.ToString("x16", CultureInfo.InvariantCulture), Rejoin: _settings.Rejoins ? true : null,
-            Zone: hasPlacement ? _settings.Zone : null, LeaderPriority: hasPlacement ? _settings.LeaderPriority : null,
-            ReadReplica: _settings.IsReadReplica ? true : null);
-        ByteArrayContent content = new(JsonSerializer.SerializeToUtf8Bytes(member, ApiJson.Default.AddMemberRequest));
-        content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
-        return content;
+        bool hasPlacement = settings.Zone.Length > 0 || settings.LeaderPriority != 0;
+        AddMemberRequest member = new(settings.Name, settings.PeerAdvertise, settings.Advertise,
+            Instance: instance.ToString("x16", CultureInfo.InvariantCulture), Rejoin: settings.Rejoins ? true : null,
+            Zone: hasPlacement ? settings.Zone : null, LeaderPriority: hasPlacement ? settings.LeaderPriority : null,
+            ReadReplica: settings.IsReadReplica ? true : null);
+        return JsonSerializer.SerializeToUtf8Bytes(member, ApiJson.Default.AddMemberRequest);
     }
 
     private NodeIdentity Read(string text)
@@ -154,15 +115,15 @@ internal sealed class JoinClient : IDisposable
         MemberChangeResponse added = JsonSerializer.Deserialize(text, ApiJson.Default.MemberChangeResponse) ?? throw new FormatException("its body is null");
         if (added.Warning is { } warning)
         {
-            BootstrapLog.JoinWarning(_log, warning);
+            BootstrapLog.JoinWarning(log, warning);
         }
 
         Configuration configuration = ConfigurationCodec.TryDecode(added.Configuration ?? [])
             ?? throw new FormatException("its configuration comes from a newer version");
         NodeId id = new(uint.Parse(added.Id ?? "", NumberStyles.None, CultureInfo.InvariantCulture));
         ClusterId cluster = new(ulong.Parse(added.ClusterId ?? "", NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture));
-        return configuration.Find(id) is { } self && self.Instance == _instance && !configuration.IsJoint
-            ? new NodeIdentity(cluster, id, _settings.Name, BootstrapPhase.Formed, configuration) { Instance = _instance }
+        return configuration.Find(id) is { } self && self.Instance == instance && !configuration.IsJoint
+            ? new NodeIdentity(cluster, id, settings.Name, BootstrapPhase.Formed, configuration) { Instance = instance }
             : throw new FormatException("its members do not include this node as requested, or are being changed");
     }
 

@@ -313,7 +313,8 @@ internal sealed class NodeHost : IAsyncDisposable
             _directory = DataDirectory.Open(Files, _settings.DataPath);
             NodeIdentity? identity = CheckedIdentity(_directory, initialMembers);
             bool isFormed = identity is { State: BootstrapPhase.Formed };
-            Bootstrapper bootstrapper = new(_settings, _directory, identity, initialMembers, _network, _log, Run, Fail);
+            BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(_network, _settings.JoinToken, Fail);
+            Bootstrapper bootstrapper = new(_settings, _directory, identity, initialMembers, environment, _log, Run);
             Volatile.Write(ref _bootstrapper, bootstrapper);
             _listener = new PeerListener(_settings.PeerListen, bootstrapper.Acceptor, _network.Limits, _network.Sockets, _network.Log, Fail);
             PeerAddress = _listener.Address;

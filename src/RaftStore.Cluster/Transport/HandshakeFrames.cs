@@ -87,9 +87,12 @@ internal static class HandshakeFrames
     /// <summary>Reads a handshake response.</summary>
     /// <exception cref="HandshakeException">The message is not a response, or the other side closed the connection without responding.</exception>
     public static HandshakeResponse ReadResponse(PeerSocket socket, int timeoutMs, int maxLength = MaxRequestBytes) =>
-        Read(socket, maxLength, timeoutMs) is { } bytes
-            ? Parse<HandshakeResponse>(bytes)
-            : throw new HandshakeException("the connection was closed without a response");
+        ParseResponse(Read(socket, maxLength, timeoutMs));
+
+    /// <summary>Parses the result of <see cref="Read"/> as a handshake response.</summary>
+    /// <inheritdoc cref="ReadResponse" path="/exception"/>
+    public static HandshakeResponse ParseResponse(byte[]? message) =>
+        Parse<HandshakeResponse>(message ?? throw new HandshakeException("the connection was closed without a response"));
 
     private static T Parse<T>(byte[] bytes)
         where T : class => ProtobufMessages.TryParse<T>(bytes) ?? throw new HandshakeException("the handshake cannot be read");

@@ -10,8 +10,9 @@ internal interface IBootstrapHandler
     /// <summary>The peer address of an initial member; null for an unknown name.</summary>
     string? AddressOf(string name);
 
-    /// <summary>Serves an initial member's connection until it ends. Blocks.</summary>
-    void Serve(PeerSocket socket, string name);
+    /// <summary>Handles an initial member's status, and returns this node's status. Blocks while the identity is written to disk.</summary>
+    /// <exception cref="HandshakeException">The message is not a status from this sender, or this bootstrap attempt has ended.</exception>
+    byte[] Respond(string sender, byte[] message);
 }
 
 /// <summary>Serves connections on the peer port: performs the handshake, then passes the connection to the bootstrap handler or the running node. Rejected
@@ -21,12 +22,19 @@ internal interface IBootstrapHandler
 /// <param name="sockets">Opens and counts connections.</param>
 internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerInfo> describe, PeerLimits limits, PeerSockets sockets, ILogger log)
 {
+    /// <summary>The maximum number of concurrent bootstrap connections, including connections from unknown nodes. Further connections are closed.</summary>
+    private const int MaxBootstrapConnections = BootstrapCodec.MaxInitialMembers + 8;
+
     /// <summary>Limits how often refused connections are logged.</summary>
     private readonly LogThrottle _refusals = new(intervalMs: 10_000);
 
     private PeerTransport? _transport;
     private MemberCertificateCheck? _members;
     private IBootstrapHandler? _bootstrap;
+    private int _bootstrapConnections;
+
+    /// <summary>The handler for new bootstrap connections; null while they are refused.</summary>
+    public IBootstrapHandler? Bootstrap => Volatile.Read(ref _bootstrap);
 
     /// <summary>Passes bootstrap connections to this handler from now on. Until this method is called, bootstrap connections are refused with a retryable
     /// error.</summary>
@@ -58,7 +66,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
             }
 
             PeerTransport? transport = Volatile.Read(ref _transport);
-            IBootstrapHandler? bootstrap = Volatile.Read(ref _bootstrap);
+            IBootstrapHandler? bootstrap = Bootstrap;
             HandshakeResponse response = Respond(socket, request, transport, bootstrap);
             socket.SendAll(HandshakeFrames.Encode(WithVersions(response)), limits.HandshakeTimeoutMs);
             if (response.Refusal == HandshakeRefusal.Forming || request.Channel == HandshakeChannel.Probe)
@@ -82,7 +90,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
             handshakeEnded();
             if (request.Channel == HandshakeChannel.Bootstrap)
             {
-                bootstrap!.Serve(socket, request.SenderName);
+                ServeInitialMember(socket, request.SenderName, bootstrap!);
             }
             else
             {
@@ -99,6 +107,15 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
         }
     }
 
+    /// <summary>Responds to a handshake request, apart from the checks that need the connection. The response to a probe describes this node.</summary>
+    /// <param name="transport">The running node's transport; null if there is none.</param>
+    public HandshakeResponse Welcome(HandshakeRequest request, PeerTransport? transport, bool canBootstrap)
+    {
+        HandshakeResponse response = HandshakeRules.Respond(request, transport?.Self ?? self, transport?.Members, canBootstrap);
+        return response.Refusal == HandshakeRefusal.None && request.Channel == HandshakeChannel.Probe
+            ? ProbeResponse.Create(describe(request.SenderName, request.PeerAddress), response.Version) : response;
+    }
+
     /// <summary>Counts a refused connection, and logs it unless another refusal was logged recently.</summary>
     public void NoteRefusal(string remote, string why)
     {
@@ -113,6 +130,26 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     private static HandshakeResponse WithVersions(HandshakeResponse response) => response.Refusal != HandshakeRefusal.None
         ? response : response with { ProgramVersion = ServerVersion.Text, MaxRulesVersion = (int)Kv.RulesVersion.Latest };
 
+    private void ServeInitialMember(PeerSocket socket, string sender, IBootstrapHandler bootstrap)
+    {
+        try
+        {
+            if (Interlocked.Increment(ref _bootstrapConnections) > MaxBootstrapConnections)
+            {
+                throw new HandshakeException($"{MaxBootstrapConnections} initial members are connected already");
+            }
+
+            while (HandshakeFrames.Read(socket, BootstrapCodec.MaxLengthBytes, limits.SilenceTimeoutMs) is { } message)
+            {
+                socket.SendAll(HandshakeFrames.Encode(bootstrap.Respond(sender, message)), limits.HandshakeTimeoutMs);
+            }
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _bootstrapConnections);
+        }
+    }
+
     /// <exception cref="HandshakeException">The certificate does not belong to the sender.</exception>
     private HandshakeResponse Respond(PeerSocket socket, HandshakeRequest request, PeerTransport? transport, IBootstrapHandler? bootstrap)
     {
@@ -121,7 +158,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
         Member? known = transport is null ? null : _members!.FindKnown(request);
         string? address = request.Channel == HandshakeChannel.Bootstrap ? bootstrap?.AddressOf(request.SenderName) : known?.PeerAddress;
         socket.CheckIsOf(request.SenderName, address ?? request.PeerAddress);
-        HandshakeResponse response = HandshakeRules.Respond(request, transport?.Self ?? self, transport?.Members, canBootstrap: bootstrap is not null);
+        HandshakeResponse response = Welcome(request, transport, canBootstrap: bootstrap is not null);
         if (response.Refusal != HandshakeRefusal.None || request.Channel == HandshakeChannel.Bootstrap)
         {
             return response;
@@ -129,8 +166,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
 
         if (request.Channel == HandshakeChannel.Probe)
         {
-            byte[]? list = known is null ? null : ConfigurationCodec.Encode(transport!.Newest);
-            return ProbeResponse.Create(describe(request.SenderName, request.PeerAddress), response.Version) with { Members = list };
+            return response with { Members = known is null ? null : ConfigurationCodec.Encode(transport!.Newest) };
         }
 
         if (known is null && !_members!.Admits(socket, request))

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Bootstrap;
 using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Transport;
 using RaftStore.Daemon.CommandLine;
 
 namespace RaftStore.Server.Tests.Bootstrap;
@@ -18,7 +19,9 @@ public sealed class JoinClientTests
         peerPort.Start();
         string url = $"http://{peerPort.LocalEndpoint}";
         ServerSettings settings = SettingSources.Load(["--name", "n4", "--join", url], new Hashtable(), "/nowhere/appsettings.json", TextWriter.Null)!;
-        using JoinClient exchange = new(settings, instance: 1, () => [url], credentials: null, NullLogger.Instance);
+        PeerNetwork peers = new(new PeerLimits { SilenceTimeoutMs = 20_000 }, new PeerSockets(new PeerCounterCollector()), NullLogger.Instance);
+        BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(peers, joinToken: null, failure => throw failure);
+        using JoinClient exchange = new(settings, instance: 1, () => [url], environment, NullLogger.Instance);
 
         Task running = exchange.RunAsync();
         using (Socket connection = await peerPort.AcceptSocketAsync())

@@ -1,0 +1,78 @@
+using System.Net;
+using System.Net.Http.Headers;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Transport;
+using RaftStore.Contracts.Tls;
+
+namespace RaftStore.Cluster.Bootstrap;
+
+/// <summary>The real network: DNS, sockets, TLS and HTTP.</summary>
+/// <param name="joinToken">The bearer token for HTTP requests; null for none.</param>
+internal sealed class SocketBootstrapNetwork(PeerSockets sockets, string? joinToken) : IBootstrapNetwork
+{
+    /// <summary>The longest HTTP response accepted: enough for a configuration with a thousand members.</summary>
+    private const int MaxResponseBytes = 4 << 20;
+
+    private IHostResolver? _resolver;
+
+    /// <inheritdoc/>
+    public Task<string[]> ResolveAsync(DiscoveryTarget target) => OnOwnThreadAsync<string[]>(() =>
+    {
+        _resolver ??= target.Server is { } server ? new DnsServerResolver(server) : new SystemResolver();
+        return [.. _resolver.Resolve(target.Name)
+            .Select(address => new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, target.Port).ToString())];
+    });
+
+    /// <inheritdoc/>
+    public Task<PeerProbeResult> ProbeAsync(PeerIdentity asker, string address, int timeoutMs) =>
+        OnOwnThreadAsync(() => PeerProbeResult.Ask(asker, address, timeoutMs, sockets));
+
+    /// <inheritdoc/>
+    public Task<IBootstrapConnection> ConnectAsync(Member other, string address, int timeoutMs) => OnOwnThreadAsync<IBootstrapConnection>(() =>
+    {
+        PeerSocket socket = sockets.Connect(address, timeoutMs);
+        try
+        {
+            socket.CheckIsOf(other.Name, other.PeerAddress, address);
+            return new Connection(socket);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    });
+
+    /// <inheritdoc/>
+    public async Task<(HttpStatusCode Status, string Body)> PostAsync(string url, byte[] json, int timeoutMs, CancellationToken cancellationToken)
+    {
+        SocketsHttpHandler handler = new() { AllowAutoRedirect = false, UseProxy = false };
+        if (sockets.Credentials is { } credentials)
+        {
+            handler.SslOptions.ClientCertificateContext = credentials.Certificate;
+            handler.SslOptions.Trust(credentials.Authorities!);
+        }
+
+        using HttpClient client = new(handler) { Timeout = TimeSpan.FromMilliseconds(timeoutMs), MaxResponseContentBufferSize = MaxResponseBytes };
+        using HttpRequestMessage request = new(HttpMethod.Post, url) { Content = new ByteArrayContent(json) };
+        request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
+        request.Headers.Authorization = joinToken is null ? null : new AuthenticationHeaderValue("Bearer", joinToken);
+        using HttpResponseMessage response = await client.SendAsync(request, cancellationToken);
+        return (response.StatusCode, await response.Content.ReadAsStringAsync(cancellationToken));
+    }
+
+    /// <summary>Peer sockets and resolvers block, so each call gets its own thread and leaves the thread pool free for requests.</summary>
+    private static Task<T> OnOwnThreadAsync<T>(Func<T> call) =>
+        Task.Factory.StartNew(call, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    private sealed class Connection(PeerSocket socket) : IBootstrapConnection
+    {
+        public Task<byte[]?> AskAsync(byte[] message, int maxResponseBytes, int timeoutMs) => OnOwnThreadAsync(() =>
+        {
+            socket.SendAll(HandshakeFrames.Encode(message), timeoutMs);
+            return HandshakeFrames.Read(socket, maxResponseBytes, timeoutMs);
+        });
+
+        public void Dispose() => socket.Dispose();
+    }
+}
