@@ -121,6 +121,8 @@ internal sealed class SimulationRun : SimulatedWorld
         CoverCounters();
     }
 
+    public override void StartJoining(SimulatedMachine machine) => new BootstrapHost(this, _membership, machine, discovery: null).Start();
+
     public override bool TryBoot(SimulatedMachine machine, Action boot) => _disks.Start(machine, boot);
 
     public override bool TryRun(SimulatedMachine machine, Action work) => _disks.Run(machine, work);
@@ -172,8 +174,6 @@ internal sealed class SimulationRun : SimulatedWorld
     }
 
     protected override void OnBootstrapped() => _invariants.Bootstrapped();
-
-    protected override void OnJoined(SimulatedMachine machine) => _bootstrap?.Joined(machine);
 
     private static string Describe(SimulatedMachine machine) => machine.Replica is not { } replica
         ? $"{machine.Name} ({machine.Id}) is {(machine.IsWiped ? "wiped" : machine.HasLeft ? "removed" : machine.IsOffForGood ? "off permanently" : "down")}"

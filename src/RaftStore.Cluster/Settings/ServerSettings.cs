@@ -56,7 +56,7 @@ internal sealed record ServerSettings(FlagSet Flags)
         + "finds, or bootstraps one with --bootstrap-expect. Later, this only helps to find members that have moved. Add ?server=ADDRESS:PORT to ask "
         + "that DNS server instead of the system's resolver. Not with --cluster or --join.");
 
-    public int BootstrapExpect { get; } = Flags.Number("bootstrap-expect", 0, 1, MaxInitialMembers,
+    public int BootstrapExpect { get; init; } = Flags.Number("bootstrap-expect", 0, 1, MaxInitialMembers,
         "How many new nodes --discover must find, including this one, before they bootstrap a cluster; the same number on all. If there are more, the first "
         + "by name are the initial members and the others join. Without it, this node only joins.");
 

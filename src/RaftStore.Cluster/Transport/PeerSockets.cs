@@ -75,5 +75,5 @@ internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certific
 internal sealed record PeerNetwork(PeerLimits Limits, PeerSockets Sockets, ILogger Log)
 {
     /// <inheritdoc cref="PeerIdentity.Incarnation"/>
-    public ulong Incarnation { get; } = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+    public ulong Incarnation { get; init; } = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 }

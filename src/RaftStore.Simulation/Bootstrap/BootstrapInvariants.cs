@@ -17,24 +17,24 @@ internal sealed class BootstrapInvariants(SimulatedWorld world)
     private readonly List<(string Caller, int CallerIncarnation, string Asked, int CalleeIncarnation, long AtUs)> _asks = [];
 
     /// <summary>Called when a machine has chosen the initial members.</summary>
-    public void OnMembersChosen(BootstrappingNode node) => _firm[node.Name] = new IncarnationTimestamp(node.Incarnation, world.Events.NowUs);
+    public void OnMembersChosen(BootstrapHost node) => _firm[node.Name] = new IncarnationTimestamp(node.Incarnation, world.Events.NowUs);
 
     /// <summary>Called when a machine receives a probe during peer discovery. A machine that receives a probe learns that the sender exists.</summary>
-    public void Asked(string caller, int callerIncarnation, BootstrappingNode asked)
+    public void Asked(string caller, int callerIncarnation, BootstrapHost asked)
         => _asks.Add((caller, callerIncarnation, asked.Name, asked.Incarnation, world.Events.NowUs));
 
     /// <summary>Called when the disk of a machine is empty again.</summary>
-    public void Wiped(BootstrappingNode node) => _durable.Remove(node.Name);
+    public void Wiped(BootstrapHost node) => _durable.Remove(node.Name);
 
     /// <summary>Called when an operator abandons a stuck or duplicate cluster and wipes the disks of its members.</summary>
     public void GivenUp(ClusterId cluster) => _formed.Remove(cluster.Value);
 
     /// <summary>A machine that joins must never have bootstrapped a cluster.</summary>
-    public void Joins(BootstrappingNode node)
+    public void Joins(BootstrapHost node)
         => SimAssert.That(!_durable.ContainsKey(node.Name), $"{node.Name} asks to join, although its disk says that it is bootstrapping a cluster");
 
     /// <summary>Checks a machine's durable identity against its previous durable identity.</summary>
-    public void Found(BootstrappingNode node, NodeIdentity? identity)
+    public void Found(BootstrapHost node, NodeIdentity? identity)
     {
         NodeIdentity? before = _durable.GetValueOrDefault(node.Name);
         if (identity is null)
@@ -60,7 +60,7 @@ internal sealed class BootstrapInvariants(SimulatedWorld world)
     /// <summary>True if a majority of the initial members has, at some point, durably recorded that the bootstrap is complete.</summary>
     public bool HasMajority(ClusterId cluster) => _formed.TryGetValue(cluster.Value, out BootstrappedCluster? bootstrapped) && bootstrapped.HasMajority;
 
-    private void CheckList(BootstrappingNode node, NodeIdentity identity)
+    private void CheckList(BootstrapHost node, NodeIdentity identity)
     {
         Configuration list = identity.InitialMembers;
         int expected = world.Profile.Machines;

@@ -29,7 +29,7 @@ internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap 
     }
 
     /// <summary>Called when a machine has advanced in its bootstrap, so that faults can target short-lived states.</summary>
-    public void Aim(BootstrappingNode node)
+    public void Aim(BootstrapHost node)
     {
         if (bootstrap.IsHealed)
         {
@@ -43,7 +43,7 @@ internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap 
 
         if (faults.WipeEveryMs > 0 && _random.OneIn(3))
         {
-            BootstrappingNode victim = Any();
+            BootstrapHost victim = Any();
             world.Events.After(_random.Between(1, MaxSoonUs), () => Wipe(victim));
         }
 
@@ -70,7 +70,7 @@ internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap 
         });
     }
 
-    private void Cut(BootstrappingNode victim)
+    private void Cut(BootstrapHost victim)
     {
         NodeId one = IdOf(victim);
         NodeId other = IdOf(Any());
@@ -89,7 +89,7 @@ internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap 
 
     private void Crash()
     {
-        BootstrappingNode victim = Any();
+        BootstrapHost victim = Any();
         if (!victim.IsUp || victim.Joins)
         {
             return;
@@ -99,11 +99,11 @@ internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap 
         {
             case 0:
                 victim.Kill("killed");
-                bootstrap.RestartLater(victim);
+                victim.RestartLater();
                 break;
             case 1:
                 victim.PowerCut();
-                bootstrap.RestartLater(victim);
+                victim.RestartLater();
                 break;
             default:
                 // The power fails in the middle of the machine's next write.
@@ -112,7 +112,7 @@ internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap 
         }
     }
 
-    private void Wipe(BootstrappingNode victim)
+    private void Wipe(BootstrapHost victim)
     {
         if (bootstrap.IsHealed || victim.IsOver || victim.Joins || (bootstrap.IsBootstrapped && world.InitialMembers.IsVoter(IdIn(victim))))
         {
@@ -132,12 +132,12 @@ internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap 
         }
 
         victim.Wipe("its disk is lost");
-        bootstrap.RestartLater(victim);
+        victim.RestartLater();
     }
 
-    private BootstrappingNode Any() => bootstrap.Nodes[_random.Below(bootstrap.Nodes.Count)];
+    private BootstrapHost Any() => bootstrap.Nodes[_random.Below(bootstrap.Nodes.Count)];
 
-    private static NodeId IdOf(BootstrappingNode node) => new((uint)node.Machine.Number);
+    private static NodeId IdOf(BootstrapHost node) => new((uint)node.Machine.Number);
 
-    private NodeId IdIn(BootstrappingNode node) => world.InitialMembers.Voters.FirstOrDefault(member => member.Name == node.Name)?.Id ?? NodeId.None;
+    private NodeId IdIn(BootstrapHost node) => world.InitialMembers.Voters.FirstOrDefault(member => member.Name == node.Name)?.Id ?? NodeId.None;
 }

@@ -1,6 +1,4 @@
 using RaftStore.Node.Bootstrap;
-using RaftStore.Node.Handshakes;
-using RaftStore.Node.Messages;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Network;
@@ -23,31 +21,29 @@ internal sealed class SimulatedBootstrap
     private const long LookUs = 5_000_000;
     private const long StuckUs = 20_000_000;
 
-    private const long MinRestartUs = 50_000;
-    private const long MaxRestartUs = 3_000_000;
-
     private readonly SimulatedWorld _world;
+    private readonly MembershipWorkload _membership;
     private readonly RandomStream _random;
     private readonly DiscoveryFaults _faults;
     private readonly SimulatedRpc _calls;
     private readonly BootstrapNemesis _nemesis;
-    private readonly List<BootstrappingNode> _nodes = [];
-    private readonly Dictionary<int, (int Incarnation, BootstrapResponder Responder)> _responders = [];
+    private readonly List<BootstrapHost> _nodes = [];
+    private readonly Dictionary<SimulatedMachine, BootstrapHost> _laterMembers = [];
     private long _healedUs;
 
     public SimulatedBootstrap(SimulatedWorld world, MembershipWorkload membership, DiscoveryFaults faults)
     {
         _world = world;
-        Membership = membership;
+        _membership = membership;
         _faults = faults;
         _random = new RandomStream(world.Seed, "founding");
-        _calls = new SimulatedRpc(world, Respond);
+        _calls = new SimulatedRpc(world);
         Names = new SimulatedDns(world, this, faults);
         Rules = new BootstrapInvariants(world);
         _nemesis = new BootstrapNemesis(world, this, faults, _calls.Network);
         for (int i = 0; i < world.Profile.Machines + faults.Spares; i++)
         {
-            _nodes.Add(new BootstrappingNode(this, world, world.AddMachine()));
+            _nodes.Add(new BootstrapHost(world, membership, world.AddMachine(), this));
         }
     }
 
@@ -55,13 +51,11 @@ internal sealed class SimulatedBootstrap
 
     public BootstrapInvariants Rules { get; }
 
-    public IReadOnlyList<BootstrappingNode> Nodes => _nodes;
+    public IReadOnlyList<BootstrapHost> Nodes => _nodes;
 
     /// <summary>The machines that DNS should list: those that are running or will run soon.</summary>
     public IEnumerable<SimulatedMachine> Present
         => _world.Machines.Where(machine => machine.MayRun || _nodes.Exists(node => node.Machine == machine && !node.IsOver));
-
-    public MembershipWorkload Membership { get; }
 
     /// <summary>True once there is a cluster.</summary>
     public bool IsBootstrapped { get; private set; }
@@ -72,14 +66,11 @@ internal sealed class SimulatedBootstrap
     /// <summary>True once every machine is, or was, a member of the cluster.</summary>
     public bool IsFinished => _nodes.TrueForAll(node => node.IsOver);
 
-    /// <summary>The URL where clients reach a machine.</summary>
-    public static string ClientAddressOf(SimulatedMachine machine) => $"http://{machine.Address}";
-
     /// <summary>Runs until a cluster has bootstrapped.</summary>
     /// <param name="runUntil">Runs the world until a condition is true.</param>
     public void Run(Action<Func<bool>> runUntil)
     {
-        foreach (BootstrappingNode node in _nodes)
+        foreach (BootstrapHost node in _nodes)
         {
             _world.Events.After(_random.Between(0, 1 + (1000L * _faults.MaxStartLateMs)), node.Start);
         }
@@ -108,7 +99,7 @@ internal sealed class SimulatedBootstrap
         _healedUs = _world.Events.NowUs;
         _calls.Network.Heal();
         _calls.Network.Faults = NetworkFaults.None;
-        foreach (BootstrappingNode node in _nodes)
+        foreach (BootstrapHost node in _nodes)
         {
             if (!node.IsOver)
             {
@@ -119,42 +110,42 @@ internal sealed class SimulatedBootstrap
         }
     }
 
-    /// <summary>Sends a request to the machine at an address.</summary>
-    public void Ask(BootstrappingNode caller, string address, byte[] request, long timeoutUs, Action<byte[]?> onResponse)
+    /// <summary>Sends a request to the peer port at an address.</summary>
+    /// <param name="serve">Handles the request on the machine that it reaches; returns null if that machine does not respond.</param>
+    /// <returns>Null if there is no response in time.</returns>
+    public Task<byte[]?> AskAsync(SimulatedMachine caller, string address, byte[] request, int timeoutMs, Func<BootstrapHost, byte[], byte[]?> serve)
     {
+        TaskCompletionSource<byte[]?> response = new();
         if (SimulatedDns.IsForeign(address))
         {
-            _world.Events.After(_random.Between(1, timeoutUs), () => onResponse([5, 0, 1, 2, 3, 4, 5]));
-            return;
+            _world.Events.After(_random.Between(1, 1000L * timeoutMs), () => response.SetResult([1, 2, 3, 4, 5]));
+        }
+        else
+        {
+            SimulatedMachine? asked = Names.Find(address);
+            _calls.Ask(caller, asked, request, 1000L * timeoutMs, arrived => serve(HostOf(asked!), arrived), response.SetResult);
         }
 
-        _calls.Ask(caller, Names.Find(address), request, timeoutUs, onResponse);
+        return response.Task;
     }
 
-    /// <summary>Restarts a process after a while.</summary>
-    public void RestartLater(BootstrappingNode node) => _world.Events.After(_random.Between(MinRestartUs, MaxRestartUs), node.Start);
-
     /// <summary>Called when a machine has chosen the initial members and starts to bootstrap.</summary>
-    public void OnMembersChosen(BootstrappingNode node)
+    public void OnMembersChosen(BootstrapHost node)
     {
         Rules.OnMembersChosen(node);
         _nemesis.Aim(node);
     }
 
     /// <summary>Called when a machine has made an identity durable.</summary>
-    public void Written(BootstrappingNode node, NodeIdentity identity)
+    public void Written(BootstrapHost node, NodeIdentity identity)
     {
         Rules.Found(node, identity);
         _nemesis.Aim(node);
     }
 
-    /// <summary>Called when a machine with an empty disk has joined.</summary>
-    public void Joined(SimulatedMachine machine)
-        => _world.Coverage.Hit("machine joined by discovery", _nodes.Exists(node => node.Machine == machine) ? 1 : 0);
-
     /// <summary>Called when a machine has durably recorded that its cluster is bootstrapped. The machine starts as a member once a majority of the initial
     /// members has recorded the bootstrap. A real server may start as a member slightly earlier than a simulated machine.</summary>
-    public void Formed(BootstrappingNode node, NodeIdentity identity)
+    public void Formed(BootstrapHost node, NodeIdentity identity)
     {
         if (IsBootstrapped)
         {
@@ -174,7 +165,7 @@ internal sealed class SimulatedBootstrap
 
     /// <summary>Called when a machine has stopped because its disk does not match a formed cluster. An operator restarts the machine with an empty
     /// disk.</summary>
-    public void Refused(BootstrappingNode node)
+    public void Refused(BootstrapHost node)
     {
         _world.Coverage.Hit("initial member without its disk refused");
         if (node.OnDisk is not null)
@@ -182,10 +173,10 @@ internal sealed class SimulatedBootstrap
             node.Wipe("an operator saw that its data belongs to another cluster");
         }
 
-        RestartLater(node);
+        node.RestartLater();
     }
 
-    private static string Describe(BootstrappingNode node)
+    private static string Describe(BootstrapHost node)
         => $"{node.Name}: {node.Detail}, on its disk {node.OnDisk?.State.ToString() ?? "nothing"} {node.OnDisk?.Cluster}";
 
     private void Begin(NodeIdentity identity)
@@ -197,7 +188,7 @@ internal sealed class SimulatedBootstrap
         _world.Found(identity.InitialMembers, identity.Cluster);
         foreach (Member member in identity.InitialMembers.Voters)
         {
-            BootstrappingNode initialMember = _nodes.Single(node => node.Name == member.Name);
+            BootstrapHost initialMember = _nodes.Single(node => node.Name == member.Name);
             NodeIdentity? onDisk = initialMember.OnDisk;
             if (onDisk?.Cluster != identity.Cluster)
             {
@@ -212,78 +203,31 @@ internal sealed class SimulatedBootstrap
 
     // An initial member confirmed the bootstrap, and lost its disk before the other members had finished. The machine must never return under the same member
     // id.
-    private void Lose(BootstrappingNode initialMember, NodeId member)
+    private void Lose(BootstrapHost initialMember, NodeId member)
     {
         _world.Coverage.Hit("initial member's disk lost before its cluster was formed");
         SimulatedMachine lost = initialMember.Machine;
         initialMember.Replace(_world.AddMachine(lost.Name, lost.Address));
         _world.LoseInitialMember(lost, member);
-        Membership.NoteDiskLoss();
-        RestartLater(initialMember);
+        _membership.NoteDiskLoss();
+        initialMember.RestartLater();
     }
 
-    private byte[]? Respond(BootstrappingNode caller, int callerIncarnation, SimulatedMachine asked, byte[] request)
-    {
-        if (asked.Replica is { } replica)
-        {
-            NodeIdentity identity = asked.Identity!;
-            BootstrapResponder front = ResponderOf(asked, identity);
-            PeerIdentity member = new(identity.Cluster, identity.Node, asked.Name, ClientAddressOf(asked), asked.Address);
-            return asked.IsPaused
-                ? null : front.Respond(request, member, replica.Status.AppliedConfiguration, asked.NowMs,
-                status => front.Formation!.Receive(status, asked.NowMs) || true);
-        }
-
-        if (_nodes.Find(one => one.Machine == asked) is not { IsUp: true } node)
-        {
-            return null;
-        }
-
-        if (node.IsSearching && BootstrapResponder.IsProbe(request))
-        {
-            Rules.Asked(caller.Name, callerIncarnation, node);
-        }
-
-        return node.Respond(request);
-    }
-
-    // Returns a running member's responder. The responder handles probes, and also responds to initial members that missed the bootstrap.
-    private BootstrapResponder ResponderOf(SimulatedMachine machine, NodeIdentity identity)
-    {
-        if (_responders.TryGetValue(machine.Number, out (int Incarnation, BootstrapResponder Responder) front) && front.Incarnation == machine.Incarnation)
-        {
-            return front.Responder;
-        }
-
-        PeerInfo self = new()
-        {
-            Name = machine.Name,
-            Stage = NodeStage.Unknown,
-            Incarnation = _random.NextBits(),
-            PeerAddress = machine.Address,
-            ClientAddress = ClientAddressOf(machine)
-        };
-        BootstrapState state = new(self, discovery: null, identity, configured: null);
-        state.BecameMember(identity.Cluster, identity.Node);
-        BootstrapResponder responder = new(new PeerIdentity(ClusterId.None, NodeId.None, machine.Name, ClientAddressOf(machine), machine.Address), state)
-        {
-            Formation = new BootstrapProtocol(machine.Name, state.InitialMembers!, identity, _random.NextBits),
-        };
-        _responders[machine.Number] = (machine.Incarnation, responder);
-        return responder;
-    }
+    // A machine that an operator has added gets a host only to respond as a member.
+    private BootstrapHost HostOf(SimulatedMachine machine) => _nodes.Find(node => node.Machine == machine)
+        ?? _laterMembers.GetValueOrDefault(machine) ?? (_laterMembers[machine] = new BootstrapHost(_world, _membership, machine, discovery: null));
 
     // Simulates an operator who follows the discovery documentation. If a bootstrap is stuck, the operator wipes every disk that took part.
     private void Look()
     {
-        foreach (BootstrappingNode node in _nodes.Where(node => !node.IsOver && !node.Joins))
+        foreach (BootstrapHost node in _nodes.Where(node => !node.IsOver && !node.Joins))
         {
             if (node.OnDisk is { } left && (IsBootstrapped ? left.Cluster != _world.Cluster : IsStuck(left)))
             {
                 Rules.GivenUp(left.Cluster);
                 _world.Coverage.Hit(IsBootstrapped ? "second bootstrap abandoned by an operator" : "stuck bootstrap abandoned by an operator");
                 node.Wipe("an operator abandoned its bootstrap");
-                RestartLater(node);
+                node.RestartLater();
             }
         }
 

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 
@@ -19,23 +20,22 @@ internal sealed class SimulatedDns(SimulatedWorld world, SimulatedBootstrap boot
     public bool IsRight { get; set; }
 
     /// <summary>Looks up the name; the response comes later.</summary>
-    /// <param name="caller">The machine that asks.</param>
-    /// <param name="onResponse">Receives the addresses, and an error message if there are no addresses.</param>
-    public void Ask(BootstrappingNode caller, Action<string[], string> onResponse)
+    public Task<string[]> ResolveAsync(SimulatedMachine caller)
     {
         bool showsHalf = faults.NameShowsHalves && !IsRight;
-        string[] shown = [.. bootstrap.Present.Where(machine => !showsHalf || InFirstHalf(machine) == InFirstHalf(caller.Machine))
+        string[]? shown = [.. bootstrap.Present.Where(machine => !showsHalf || InFirstHalf(machine) == InFirstHalf(caller))
             .Select(machine => machine.Address).Distinct(StringComparer.Ordinal)];
-        string trouble = "";
         long delayUs = MinResponseUs;
         if (!IsRight)
         {
             delayUs = faults.MaxNameLateMs == 0 ? delayUs : _random.Between(MinResponseUs, 1000L * faults.MaxNameLateMs);
-            (shown, trouble) = Spoil(shown);
+            shown = Spoil(shown);
         }
 
-        Array.Sort(shown, StringComparer.Ordinal);
-        world.Events.After(delayUs, () => onResponse(shown, trouble));
+        TaskCompletionSource<string[]> response = new();
+        world.Events.After(delayUs, () => _ = shown is null
+            ? response.TrySetException(new SocketException((int)SocketError.TryAgain, "the DNS server does not respond")) : response.TrySetResult(shown));
+        return response.Task;
     }
 
     /// <summary>The machine at an address; null if there is none.</summary>
@@ -55,12 +55,13 @@ internal sealed class SimulatedDns(SimulatedWorld world, SimulatedBootstrap boot
     // When DNS is split in two, a replacement machine is in the same half as its predecessor.
     private bool InFirstHalf(SimulatedMachine machine) => new RandomStream(world.Seed, $"half of {machine.Name}").OneIn(2);
 
-    private (string[] Shown, string Trouble) Spoil(string[] right)
+    // Returns null if the query fails.
+    private string[]? Spoil(string[] right)
     {
         if (_random.PerMille(faults.NameFailedPerMille))
         {
             world.Coverage.Hit("DNS query failed");
-            return ([], "the name cannot be resolved: the DNS server does not respond");
+            return null;
         }
 
         List<string> shown = [.. right.Where(_ => !_random.PerMille(faults.NameMissingPerMille))];
@@ -76,6 +77,6 @@ internal sealed class SimulatedDns(SimulatedWorld world, SimulatedBootstrap boot
             world.Coverage.Hit("stale address returned");
         }
 
-        return ([.. shown], shown.Count == 0 ? "the name has no address" : "");
+        return [.. shown];
     }
 }

@@ -17,18 +17,12 @@ internal sealed class SimulatedRpc
 
     private readonly SimulatedWorld _world;
     private readonly RandomStream _random;
-    private readonly Func<BootstrappingNode, int, SimulatedMachine, byte[], byte[]?> _serve;
     private readonly SortedDictionary<uint, PendingCall> _open = [];
     private uint _lastNumber;
 
-    /// <summary>Creates the network.</summary>
-    /// <param name="world">The simulated world.</param>
-    /// <param name="serve">Handles a request on a machine. The callback receives the calling node, its <c>Incarnation</c>, the target machine and the request.
-    /// The callback returns null if the machine does not respond.</param>
-    public SimulatedRpc(SimulatedWorld world, Func<BootstrappingNode, int, SimulatedMachine, byte[], byte[]?> serve)
+    public SimulatedRpc(SimulatedWorld world)
     {
         _world = world;
-        _serve = serve;
         _random = new RandomStream(world.Seed, "calls");
         Network = new SimulatedNetwork(world.Events, new RandomStream(world.Seed, "network of the founding"), Deliver)
         {
@@ -45,8 +39,9 @@ internal sealed class SimulatedRpc
     /// <param name="asked">The recipient; null if no machine has the address.</param>
     /// <param name="request">The request.</param>
     /// <param name="timeoutUs">When to give up, in microseconds from now.</param>
+    /// <param name="serve">Handles the request each time it arrives. The callback returns null if the recipient does not respond.</param>
     /// <param name="onResponse">Called exactly once, and never immediately: with the response, or null if there is none.</param>
-    public void Ask(BootstrappingNode caller, SimulatedMachine? asked, byte[] request, long timeoutUs, Action<byte[]?> onResponse)
+    public void Ask(SimulatedMachine caller, SimulatedMachine? asked, byte[] request, long timeoutUs, Func<byte[], byte[]?> serve, Action<byte[]?> onResponse)
     {
         if (asked is null)
         {
@@ -55,8 +50,8 @@ internal sealed class SimulatedRpc
         }
 
         uint number = ++_lastNumber;
-        _open.Add(number, new PendingCall(caller, caller.Incarnation, onResponse));
-        NodeId from = IdOf(caller.Machine);
+        _open.Add(number, new PendingCall(serve, onResponse));
+        NodeId from = IdOf(caller);
         NodeId to = IdOf(asked);
         Send(from, to, number, request);
         _world.Events.After(timeoutUs, () =>
@@ -102,11 +97,11 @@ internal sealed class SimulatedRpc
             _open.Remove(number);
             call.OnResponse(content);
         }
-        else if (_serve(call.Caller, call.CallerIncarnation, _world.Machines[(int)to.Value - 1], content) is { } response)
+        else if (call.Serve(content) is { } response)
         {
             Network.Send(to, from, PeerChannel.Bulk, Frame(number, response));
         }
     }
 
-    private sealed record PendingCall(BootstrappingNode Caller, int CallerIncarnation, Action<byte[]?> OnResponse);
+    private sealed record PendingCall(Func<byte[], byte[]?> Serve, Action<byte[]?> OnResponse);
 }

@@ -109,6 +109,9 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>The machine's snapshot directory; valid only while the machine is running.</summary>
     public string SnapshotPath => _directory!.SnapshotPath;
 
+    /// <summary>The open data directory; valid only while the machine is running.</summary>
+    public DataDirectory Directory => _directory!;
+
     public bool IsPaused { get; private set; }
 
     /// <summary>A counter that increases whenever the process starts or ends. Events that an earlier process scheduled are skipped.</summary>
@@ -121,7 +124,6 @@ internal sealed class SimulatedMachine : IPeerTransport
     {
         using DataDirectory directory = DataDirectory.Open(Disk, DataPath);
         directory.WriteIdentity(identity);
-        AssumeIdentity(identity);
     }
 
     /// <summary>Gives the machine an identity, and with it a member id.</summary>
@@ -136,13 +138,6 @@ internal sealed class SimulatedMachine : IPeerTransport
     {
         Id = id;
         IsWiped = true;
-    }
-
-    /// <summary>The instance id of this machine's data directory; see <see cref="DataDirectory.GetOrCreateInstance"/>.</summary>
-    public ulong GetOrCreateInstance(Func<ulong> draw)
-    {
-        using DataDirectory directory = DataDirectory.Open(Disk, DataPath);
-        return directory.GetOrCreateInstance(draw);
     }
 
     /// <summary>Starts the process, unless this machine must stay down.</summary>

@@ -88,9 +88,7 @@ internal abstract class SimulatedWorld
     public void Admit(SimulatedMachine machine, NodeIdentity identity)
     {
         machine.WriteFirstIdentity(identity);
-        OnJoined(machine);
-        Register(identity.Node, machine);
-        machine.Start();
+        AddMember(machine, identity);
     }
 
     /// <summary>Records that the cluster has bootstrapped, with its id and initial members.</summary>
@@ -101,8 +99,8 @@ internal abstract class SimulatedWorld
         OnBootstrapped();
     }
 
-    /// <summary>Starts a machine as an initial member with the given identity.</summary>
-    public void AddInitialMember(SimulatedMachine machine, NodeIdentity identity)
+    /// <summary>Starts a machine as a member, with the identity that is already on its disk.</summary>
+    public void AddMember(SimulatedMachine machine, NodeIdentity identity)
     {
         machine.AssumeIdentity(identity);
         Register(identity.Node, machine);
@@ -115,6 +113,9 @@ internal abstract class SimulatedWorld
         machine.MarkLost(id);
         Register(id, machine);
     }
+
+    /// <summary>Starts a machine with an empty disk and <c>--join</c>.</summary>
+    public abstract void StartJoining(SimulatedMachine machine);
 
     /// <summary>Starts a process while disk faults are injected. Returns false if a fault prevented the start.</summary>
     public abstract bool TryBoot(SimulatedMachine machine, Action boot);
@@ -139,9 +140,6 @@ internal abstract class SimulatedWorld
 
     /// <summary>Called when the cluster has bootstrapped.</summary>
     protected abstract void OnBootstrapped();
-
-    /// <summary>Called when a machine with an empty disk has become a member.</summary>
-    protected abstract void OnJoined(SimulatedMachine machine);
 
     private void Register(NodeId id, SimulatedMachine machine) => SimAssert.That(_byId.TryAdd(id, machine), $"two machines were given the id {id}");
 }

@@ -21,7 +21,7 @@ internal sealed class MembershipWorkload
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
     private readonly List<AdminOperation> _operations = [];
-    private readonly List<JoiningNode> _joiners = [];
+    private readonly Dictionary<SimulatedMachine, SimulatedJoinEndpoint> _joiners = [];
     private readonly List<SimulatedOperator> _operators = [];
     private readonly HashSet<string> _readReplicas = new(StringComparer.Ordinal);
     private readonly MembershipRaceInjector _racing;
@@ -52,7 +52,7 @@ internal sealed class MembershipWorkload
     public bool IsDiskLossRecent => _world.Events.NowUs < _wipedUs + LingerUs;
 
     /// <summary>True if nothing is pending.</summary>
-    public bool IsFinished => _operations.Count == 0 && _joiners.All(joiner => joiner.IsDone);
+    public bool IsFinished => _operations.Count == 0 && _joiners.Keys.All(machine => !machine.Id.IsNone);
 
     public void Start()
     {
@@ -74,13 +74,16 @@ internal sealed class MembershipWorkload
     /// <summary>Records that an admin operation has started.</summary>
     public void Run(AdminOperation operation) => _operations.Add(operation);
 
-    /// <summary>Makes a machine with an empty disk join. The callback picks the target of each join request; the default is any running machine.</summary>
-    public void Join(SimulatedMachine machine, bool autoPromote, NodeId replaces, Func<RandomStream, SimulatedMachine?>? drawAsked = null)
+    /// <summary>Makes a machine with an empty disk join.</summary>
+    public void Join(SimulatedMachine machine, bool autoPromote, NodeId replaces)
     {
-        JoiningNode joiner = new(_world, this, _invariants, machine, autoPromote, replaces, drawAsked ?? _world.DrawRunning);
-        _joiners.Add(joiner);
-        joiner.Begin();
+        _joiners.Add(machine, new SimulatedJoinEndpoint(_world, this, _invariants, autoPromote, replaces));
+        _world.StartJoining(machine);
     }
+
+    /// <summary>The endpoint for a machine's join requests. A machine that has found the cluster by discovery replaces nobody, and is promoted.</summary>
+    public SimulatedJoinEndpoint EndpointFor(SimulatedMachine machine)
+        => _joiners.GetValueOrDefault(machine) ?? (_joiners[machine] = new SimulatedJoinEndpoint(_world, this, _invariants, autoPromote: true, NodeId.None));
 
     /// <summary>Handles a member that has lost its disk. Removes the member if it is a learner. A lost voter remains a member until the next join request
     /// replaces it.</summary>
