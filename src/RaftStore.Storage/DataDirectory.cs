@@ -237,7 +237,14 @@ public sealed class DataDirectory : IDisposable
                 FinishErasing(files, path);
             }
 
-            return new DataDirectory(files, path, held, ReadIdentity(files, path));
+            DataDirectory directory = new(files, path, held, ReadIdentity(files, path));
+            if (directory.Identity is { State: BootstrapPhase.Forming, Instance: not 0 } joined)
+            {
+                // The cluster has added this node, but the node crashed between the two steps of WriteIdentity.
+                directory.WriteIdentity(joined with { State = BootstrapPhase.Formed });
+            }
+
+            return directory;
         }
         catch
         {

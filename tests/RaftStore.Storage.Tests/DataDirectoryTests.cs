@@ -232,6 +232,23 @@ public sealed class DataDirectoryTests
         }
     }
 
+    [Fact]
+    public void Open_JoinInterruptedBeforeTheLog_FinishesIt()
+    {
+        CrashingFileSystem disk = new();
+        Member self = new(new NodeId(3), "n3", "127.0.0.1:7503", "") { Instance = 77 };
+        Configuration members = new(Identity().InitialMembers.Voters, [], [self], new NodeId(4));
+        using (DataDirectory directory = DataDirectory.Open(disk, Root))
+        {
+            directory.WriteIdentity(new NodeIdentity(new ClusterId(7), self.Id, self.Name, BootstrapPhase.Forming, members) { Instance = 77 });
+        }
+
+        using DataDirectory reopened = DataDirectory.Open(disk, Root);
+
+        Assert.Equal(BootstrapPhase.Formed, reopened.Identity!.State);
+        Assert.True(disk.DirectoryExists(reopened.WalPath));
+    }
+
     private static void WalDirectoryOf(CrashingFileSystem disk, ClusterId cluster)
     {
         disk.CreateDirectory(Root + "/wal");

@@ -23,7 +23,7 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
     /// <summary>A joining machine restarts quickly, so that most joins end while the faults still last.</summary>
     private const long MaxJoinerRestartUs = 800_000;
 
-    /// <summary>The odds (1 in N) that the machine loses power after the cluster has added it.</summary>
+    /// <summary>The odds (1 in N) that the machine loses power while it records that the cluster has added it.</summary>
     private const int ForgetOneIn = 4;
 
     private readonly RandomStream _random = new(world.Seed, $"seeker {machine.Number}");
@@ -171,7 +171,7 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
         (HttpStatusCode Status, string Body) response = await membership.EndpointFor(Machine).HandleAsync(asked, request);
         if (response.Status == HttpStatusCode.OK && _random.OneIn(ForgetOneIn))
         {
-            Machine.Disk.CutPowerAfter(1);
+            Machine.Disk.CutPowerAfter(_random.Between(1, BootstrapNemesis.MaxOperations));
         }
 
         return response;

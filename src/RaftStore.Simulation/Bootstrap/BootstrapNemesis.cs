@@ -13,7 +13,7 @@ internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap 
     private const long MaxSoonUs = 30_000;
 
     /// <summary>The approximate number of disk operations in one machine's bootstrap. An injected power cut strikes within this many disk operations.</summary>
-    private const int MaxOperations = 30;
+    public const int MaxOperations = 30;
 
     /// <summary>The smallest cluster that keeps its quorum if one initial member confirms the bootstrap and then loses its disk.</summary>
     private const int MinMembersToLoseOne = 3;
