@@ -1,10 +1,9 @@
-using System.Diagnostics;
-
 namespace RaftStore.Node;
 
 /// <summary>A node's clock: monotonic milliseconds, normally at the speed of the machine's clock. All of a node's deadlines are times on this clock. Any thread
 /// may read the clock.</summary>
-public sealed class NodeClock
+/// <param name="time">The machine's clock; null for the real one.</param>
+public sealed class NodeClock(TimeProvider? time = null)
 {
     /// <summary>The lowest and the highest allowed <see cref="Factor"/>.</summary>
     public const double MinFactor = 0.1;
@@ -12,14 +11,15 @@ public sealed class NodeClock
     /// <inheritdoc cref="MinFactor"/>
     public const double MaxFactor = 10;
 
+    private readonly TimeProvider _time = time ?? TimeProvider.System;
     private readonly Lock _gate = new();
     private ClockSpeedPeriod _segment = new(0, 0, 1);
 
-    /// <summary>The machine's monotonic milliseconds.</summary>
-    public static long SystemMs => Stopwatch.GetTimestamp() / (Stopwatch.Frequency / 1000);
+    /// <summary>The real machine's monotonic milliseconds.</summary>
+    public static long SystemMs => MonotonicMs(TimeProvider.System);
 
     /// <summary>The time on this clock, in milliseconds. It never goes backwards.</summary>
-    public long NowMs => Volatile.Read(ref _segment).At(SystemMs);
+    public long NowMs => Volatile.Read(ref _segment).At(MonotonicMs(_time));
 
     /// <summary>The clock's speed relative to the machine's: 1.2 is 20% faster. Changing the speed does not change the current time.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The value is below <see cref="MinFactor"/> or above <see cref="MaxFactor"/>.</exception>
@@ -35,11 +35,13 @@ public sealed class NodeClock
 
             lock (_gate)
             {
-                long systemMs = SystemMs;
+                long systemMs = MonotonicMs(_time);
                 Volatile.Write(ref _segment, new ClockSpeedPeriod(systemMs, _segment.At(systemMs), value));
             }
         }
     }
+
+    private static long MonotonicMs(TimeProvider time) => time.GetTimestamp() / (time.TimestampFrequency / 1000);
 
     /// <summary>A period during which the speed stays the same.</summary>
     private sealed record ClockSpeedPeriod(long FromSystemMs, long FromMs, double Factor)

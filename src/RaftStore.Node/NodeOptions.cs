@@ -53,6 +53,9 @@ public sealed record NodeOptions
     /// enough for tens of thousands of deletions, or for all entries that a leader can have in flight to one follower.</summary>
     public long LogReserveBytes { get; init; } = 16L << 20;
 
+    /// <summary>The timers for <see cref="Runtime.Replica.WaitUntilAsync"/>. The event loop itself gets the time from its caller.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
     /// <summary>Receives the node's measurements and spans; null to measure nothing.</summary>
     public INodeObserver? Observer { get; init; }
 }

@@ -11,5 +11,6 @@ global using RaftStore.Kv.Tables;
 global using RaftStore.Raft;
 global using RaftStore.Services.Auth;
 global using RaftStore.Services.Errors;
+global using RaftStore.Services.Etcd;
 global using RaftStore.Services.Keys;
 global using RaftStore.Services.Status;

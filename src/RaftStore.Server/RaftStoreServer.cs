@@ -95,7 +95,8 @@ public sealed class RaftStoreServer : IAsyncDisposable
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Stopping);
         try
         {
-            await _node.WaitUntilReadyAsync(end.Token).ConfigureAwait(false);
+            // The services resume on their caller's synchronization context, so keep the application's away from them.
+            await Task.Run(() => _node.WaitUntilReadyAsync(end.Token), end.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

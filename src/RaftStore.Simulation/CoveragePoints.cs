@@ -168,9 +168,12 @@ public static class CoveragePoints
         "vote denied",
     ];
 
-    private static readonly string[] OfModelAndWatches =
+    private static readonly string[] OfModel =
     [
         "response compared with the model",
+        "history had a key that expired",
+        "history had several changes in one revision",
+        "history read in pieces",
         "lock passed to the next in its queue",
         "quota refused a put",
         "quota refused a transaction",
@@ -179,14 +182,6 @@ public static class CoveragePoints
         "transaction refused as a whole",
         "transaction took its first branch",
         "transaction took its second branch",
-        "watch continued after a restart",
-        "watch continued after an installed snapshot",
-        "watch continued on another node",
-        "watch ended as compacted",
-        "watch fell behind and read in pieces",
-        "watch reported a key that expired",
-        "watch reported several changes of one revision",
-        "watch waited for a node that was behind it",
     ];
 
     private static readonly string[] OfFairQueuing =
@@ -199,8 +194,29 @@ public static class CoveragePoints
         "request timed out in the queue",
     ];
 
+    private static readonly string[] OfServices =
+    [
+        "costly request refused",
+        "deleted values read after their compaction",
+        "lease lived as long as its response said",
+        "lock taken after a wait in the service",
+        "over a thousand logins of one user",
+        "progress request served",
+        "request waited in a queue of the services",
+        "server waited for a client that did not read",
+        "stalled client evicted",
+        "store had thousands of keys",
+        "time of day stepped",
+        "trespass forbidden",
+        "watch continued on another node",
+        "watch ended as compacted",
+        "watch ended by a revoked permission",
+        "watch refused for lack of memory",
+        "well-behaved client served beside hostile ones",
+    ];
+
     /// <summary>The coverage points that a batch of runs must reach. If the batch misses a coverage point, fault injection is not working as
     /// intended.</summary>
     public static IReadOnlyList<string> Expected { get; } =
-        [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModelAndWatches, .. OfFairQueuing];
+        [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModel, .. OfFairQueuing, .. OfServices];
 }

@@ -7,6 +7,7 @@ using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Tenants;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation;
@@ -16,6 +17,7 @@ namespace RaftStore.Simulation;
 internal sealed class SimulationRun : SimulatedWorld
 {
     private const long MaxHealedUs = 60_000_000;
+    private const long IdleMs = 1_000;
 
     private readonly ClusterInvariants _invariants;
     private readonly Workload _workload;
@@ -31,6 +33,10 @@ internal sealed class SimulationRun : SimulatedWorld
     private readonly DiskDamageInvariants _damage;
     private readonly StaleDiskInvariants _olderCopies;
 
+    // Exactly one of these two is null, depending on whether the run has services.
+    private readonly ServiceWorkload? _services;
+    private readonly HistoryInvariants? _history;
+
     // Null if the run uses a static list of initial members.
     private readonly SimulatedBootstrap? _bootstrap;
 
@@ -39,6 +45,8 @@ internal sealed class SimulationRun : SimulatedWorld
     {
         _invariants = new ClusterInvariants(this);
         _workload = new Workload(this, _invariants);
+        _services = _invariants.Model.Reference is { } reference ? new ServiceWorkload(this, reference, _workload) : null;
+        _history = _services is null ? new HistoryInvariants(this, _invariants) : null;
         _nemesis = new Nemesis(this);
         _membership = new MembershipWorkload(this, _invariants);
         _hashFault = new HashFault(this, _membership);
@@ -78,13 +86,30 @@ internal sealed class SimulationRun : SimulatedWorld
             Admit(Machines[(int)member.Id.Value - 1], new NodeIdentity(Cluster, member.Id, member.Name, BootstrapPhase.Formed, InitialMembers));
         }
 
-        _workload.Start();
+        if (_services is null)
+        {
+            _workload.Start();
+        }
+        else
+        {
+            _services.Start(RunUntil);
+        }
+
         new ProgressTracer(this, _workload).Start();
+        if (!Profile.HasMachineFaults)
+        {
+            return;
+        }
+
         _nemesis.Start();
         _membership.Start();
         _hashFault.Start();
         _stateFault.Start();
-        _backups.Start();
+        if (_services is null)
+        {
+            _backups.Start();
+        }
+
         _disks.Start();
         _damage.Start();
         _slowLeader.Start();
@@ -107,15 +132,25 @@ internal sealed class SimulationRun : SimulatedWorld
         RunUntilConverged();
         _workload.CheckHistory();
         CheckConverged();
-        ConvergedCluster converged = new(this, _invariants, RunUntil);
-        _slowLeader.CheckPolicy(converged);
-        _largeFrames.Check(converged);
-        new SmallMemoryFault(this, _membership).Check(converged);
-        new CrashingLeaderFault(this).Check(converged);
+        if (_services is null)
+        {
+            ConvergedCluster converged = new(this, _invariants, RunUntil);
+            _slowLeader.CheckPolicy(converged);
+            _largeFrames.Check(converged);
+            new SmallMemoryFault(this, _membership).Check(converged);
+            new CrashingLeaderFault(this).Check(converged);
+        }
+        else
+        {
+            // The servers finish the requests of the clients that have left.
+            RunFor(IdleMs);
+        }
+
         RunUntilConverged();
         CheckConverged();
         _invariants.Model.CheckResponses();
-        _workload.FinishWatches();
+        _history?.CatchUp(Present[0]);
+        _services?.CheckIdle();
         _invariants.CheckDisks();
         CoverFrames(Network.Counts);
         CoverCounters();
@@ -136,6 +171,7 @@ internal sealed class SimulationRun : SimulatedWorld
 
         _invariants.Corruption.AfterIteration(machine);
         _invariants.AfterIteration(machine);
+        _history?.AfterIteration(machine);
         _workload.AfterIteration(machine);
         _membership.AfterIteration(machine);
         _backups.AfterIteration(machine);
@@ -186,6 +222,11 @@ internal sealed class SimulationRun : SimulatedWorld
         if (_bootstrap is { IsFinished: false })
         {
             return "a machine is still looking for the cluster";
+        }
+
+        if (_services is { IsFinished: false })
+        {
+            return "a client of the services has not finished";
         }
 
         if (!_membership.IsFinished)

@@ -28,7 +28,7 @@ public static class Simulator
     /// <summary>Runs a seed to its end, or to the first broken rule. The same seed gives the same run in any process.</summary>
     /// <param name="listener">Receives each line of the trace as it happens.</param>
     public static SimulationResult Run(ulong seed, long faultyMs = DefaultFaultyMs, Action<string>? listener = null)
-        => Run(seed, FaultProfile.Draw(seed), faultyMs, listener);
+        => Run(seed, FaultProfile.Of(seed), faultyMs, listener);
 
     /// <summary>Runs a seed with the given fault profile instead of the seed's random profile.</summary>
     public static SimulationResult Run(ulong seed, FaultProfile profile, long faultyMs = DefaultFaultyMs, Action<string>? listener = null)

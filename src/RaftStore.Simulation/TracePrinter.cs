@@ -13,7 +13,7 @@ public static class TracePrinter
     /// <summary>Runs a seed and prints each event with its virtual time, then the verdict, and the trace hash as the last line.</summary>
     /// <returns>0, or 6 if a rule was broken.</returns>
     public static int Print(ulong seed, TextWriter output)
-        => Print(seed, FaultProfile.Draw(seed), output, (profile, listener) => Simulator.Run(seed, profile, listener: listener));
+        => Print(seed, FaultProfile.Of(seed), output, (profile, listener) => Simulator.Run(seed, profile, listener: listener));
 
     internal static int Print(ulong seed, FaultProfile profile, TextWriter output, Func<FaultProfile, Action<string>, SimulationResult> run)
     {
@@ -49,6 +49,10 @@ public static class TracePrinter
             else if (value is DiscoveryFaults discovery)
             {
                 parts.Add($"bootstrapped by discovery ({Describe(discovery)})");
+            }
+            else if (value is ServiceProfile services)
+            {
+                parts.Add($"services ({Describe(services)})");
             }
             else if (value is true)
             {

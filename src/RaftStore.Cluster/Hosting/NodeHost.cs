@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using RaftStore.Cluster.Bootstrap;
 using RaftStore.Cluster.Faults;
-using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Cluster.Transport;
@@ -27,7 +26,7 @@ internal enum NodePhase
 }
 
 /// <summary>Starts and stops one node: data directory, bootstrap, peers, log, state machine, event loop. Thread-safe.</summary>
-internal sealed class NodeHost : IAsyncDisposable
+internal sealed class NodeHost : ReplicaHost, IAsyncDisposable
 {
     /// <summary>How long <see cref="DisposeAsync"/> waits for unfinished work if <see cref="StopAsync"/> was not called.</summary>
     private static readonly TimeSpan DisposeLimit = TimeSpan.FromSeconds(1);
@@ -60,9 +59,9 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>Prepares a node; touches neither disk nor network.</summary>
     /// <param name="onFatal">Called at most once, from any thread, when the node has failed and sends nothing more.</param>
     public NodeHost(ServerSettings settings, ILoggerFactory loggers, Action<Exception> onFatal)
+        : base(settings, TimeProvider.System)
     {
         _settings = settings;
-        Budget = new MemoryBudget(settings.MaxMemoryBytes, TimeProvider.System);
         _onFatal = onFatal;
         _log = loggers.CreateLogger<NodeHost>();
         _progress = new StartupProgress(_log);
@@ -111,14 +110,11 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>What a node without a cluster is waiting for; null if the node is only loading its own data.</summary>
     public string? WaitsFor => Volatile.Read(ref _bootstrapper)?.Detail is { Length: > 0 } detail ? detail : null;
 
-    /// <summary>Cancelled when the server begins to shut down. Requests may still be in progress when this token is cancelled.</summary>
-    public CancellationToken Stopping => _shutdown.Token;
+    /// <inheritdoc/>
+    public override CancellationToken Stopping => _shutdown.Token;
 
     /// <summary>Cancelled by a fatal error. After a fatal error, all client connections must be aborted.</summary>
     public CancellationToken Failed => _failed.Token;
-
-    /// <summary>The node's clock. All deadlines passed to the node refer to this clock.</summary>
-    public NodeClock Clock { get; } = new();
 
     /// <summary>Counts the clients that sent requests recently.</summary>
     public ActiveClientCounter Clients { get; } = new();
@@ -135,24 +131,8 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>The fault injector, or null if it is off.</summary>
     internal FaultInjector? Faults { get; }
 
-    /// <summary>The replica; null until the node has started.</summary>
-    public Replica? Replica => Running?.Replica;
-
-    /// <summary>The replica. Use this property only after the node has started.</summary>
-    /// <exception cref="InvalidOperationException">The node has not started.</exception>
-    public Replica StartedReplica => Replica ?? throw new InvalidOperationException("The node has not started.");
-
     /// <summary>Completes with the replica once the node has started.</summary>
     public Task<Replica> WaitUntilStartedAsync(CancellationToken cancel) => _started.Task.WaitAsync(cancel);
-
-    /// <summary>How the node's memory is divided.</summary>
-    internal MemoryBudget Budget { get; }
-
-    /// <summary>This node's id; none before the node has started.</summary>
-    public NodeId Id => Running?.Identity.Node ?? NodeId.None;
-
-    /// <summary>The cluster's id; none before the node has started.</summary>
-    public ClusterId Cluster => Running?.Identity.Cluster ?? ClusterId.None;
 
     /// <summary>The members with their client addresses, as learned from handshakes; an unknown address is empty.</summary>
     public Configuration? Members
@@ -175,17 +155,6 @@ internal sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    /// <summary>True if this node is a read replica; false before the node has started.</summary>
-    public bool IsReadReplica => Running is { Transport.Self.IsReadReplica: true };
-
-    /// <inheritdoc cref="RunningNode.IsNewReadReplica"/>
-    public bool IsNewReadReplica => Running is { IsNewReadReplica: true };
-
-    /// <summary>True if this node has found no leader within an election timeout. A voter then campaigns. A read replica never does, so its time since the
-    /// start counts. A new read replica is left out, because it does not have the cluster's state yet.</summary>
-    public bool IsCutOff => Running is { Replica.Status: var status } running && (status.Role is RaftRole.PreCandidate or RaftRole.Candidate
-        || (IsReadReplica && !running.IsNewReadReplica && status.Leader.IsNone && Clock.NowMs - running.StartedMs >= _settings.MinElectionTimeoutMs));
-
     /// <summary>True if this read replica is stopping because it was removed while disconnected. The read replica can rejoin if a new <c>NodeHost</c> is
     /// started on the same data directory.</summary>
     public bool WantsToRejoin { get; private set; }
@@ -204,6 +173,9 @@ internal sealed class NodeHost : IAsyncDisposable
 
     /// <inheritdoc cref="DuplicateGuard.Recent"/>
     public IReadOnlyList<DuplicateProcess> DuplicatePeers => Running?.Transport.Duplicates.Recent ?? [];
+
+    /// <inheritdoc/>
+    protected override StartedNode? Started => Running?.Started;
 
     private RunningNode? Running => Volatile.Read(ref _running);
 
@@ -427,8 +399,8 @@ internal sealed class NodeHost : IAsyncDisposable
         BeginShutdown();
     }
 
-    /// <summary>Halts the node after a fatal error: from now on it applies nothing and sends nothing. Only the first fatal error is handled.</summary>
-    public void Fail(Exception exception)
+    /// <inheritdoc/>
+    public override void Fail(Exception exception)
     {
         if (Interlocked.Exchange(ref _hasFailed, 1) != 0)
         {

@@ -31,9 +31,7 @@ internal sealed class RunningNode : IDisposable
     private RunningNode(NodeIdentity identity, Replica replica, PeerTransport transport, NodeRuntime runtime, WriteAheadLog log, NodeDependencies dependencies,
         ServerSettings settings, Action<string> onRemoved)
     {
-        Identity = identity;
-        Replica = replica;
-        StartedMs = dependencies.Clock.NowMs;
+        Started = new StartedNode(identity, replica, dependencies.Clock.NowMs);
         Transport = transport;
         _runtime = runtime;
         _log = log;
@@ -45,22 +43,14 @@ internal sealed class RunningNode : IDisposable
         _directory = settings.DataPath;
     }
 
-    public NodeIdentity Identity { get; }
+    public StartedNode Started { get; }
 
-    public Replica Replica { get; }
-
-    /// <summary>When the node had loaded its data, on the node's clock.</summary>
-    public long StartedMs { get; }
+    public Replica Replica => Started.Replica;
 
     public ClusterTimeline Timeline => _statusLogger.Timeline;
 
     /// <summary>The connections to the node's peers.</summary>
     public PeerTransport Transport { get; }
-
-    /// <summary>True if this read replica has not yet applied the entry that added it to the cluster. Until a new read replica has applied that entry, it must
-    /// not serve clients: its state may even lack the cluster's users.</summary>
-    public bool IsNewReadReplica => Transport.Self.IsReadReplica && Replica.Status.AppliedConfiguration is var applied
-        && (ReferenceEquals(applied, Identity.InitialMembers) || applied.NextId <= Identity.Node);
 
     /// <summary>Recovers the node from disk and starts its threads.</summary>
     /// <param name="directory">The open data directory; the caller still owns it.</param>

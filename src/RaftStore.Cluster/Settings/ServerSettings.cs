@@ -190,7 +190,7 @@ internal sealed record ServerSettings(FlagSet Flags)
         "Serves requests in order of arrival, even under overload. One greedy client can then slow down all others.");
 
     /// <summary>The default lets one transaction compare, read and delete a million keys.</summary>
-    public int MaxRequestCost { get; } = Flags.Number("request-cost-limit", 3 * Million, 1, 1000 * Million,
+    public int MaxRequestCost { get; init; } = Flags.Number("request-cost-limit", 3 * Million, 1, 1000 * Million,
         "How many keys one transaction or range delete may visit. A key counts once for each range that contains it. A request that costs more is refused.");
 
     public int RequestsPerSecond { get; init; } = Flags.Number("rate-limit", 0, 0, Million,

@@ -76,8 +76,8 @@ public sealed class PriorityLevel : IDisposable
         }
     }
 
-    /// <summary>Resumes a dispatched or rejected request. Uses the thread pool's global queue, so that the request does not overtake other work.</summary>
-    internal Action<QueuedRequest> Resume { get; init; } = static request => ThreadPool.UnsafeQueueUserWorkItem(request, preferLocal: false);
+    /// <summary>Resumes a dispatched or rejected request.</summary>
+    internal Action<QueuedRequest> Resume { get; init; } = static request => request.Schedule();
 
     /// <summary>The current time on a monotonic clock, in microseconds since approximately 1970.</summary>
     internal long NowUs => _startedUs + (_time.GetElapsedTime(_startedTimestamp).Ticks / TimeSpan.TicksPerMicrosecond);

@@ -21,13 +21,15 @@ public enum QueueRejection
 }
 
 /// <summary>A request that must wait because the concurrency limit is reached. Await this object only once, because awaiting queues the request. The caller
-/// resumes on the thread pool. The result is true if the request has its <see cref="ConcurrencyPermit"/>, and false if it was rejected.</summary>
+/// resumes on the thread pool, or on its own <see cref="SynchronizationContext"/>. The result is true if the request has its
+/// <see cref="ConcurrencyPermit"/>, and false if it was rejected.</summary>
 /// <param name="level">The priority level that the request waits in.</param>
 /// <param name="flow">The sender.</param>
 /// <param name="cost">The number of seats; at least 1.</param>
 public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long cost) : ICriticalNotifyCompletion, IThreadPoolWorkItem
 {
     private Action? _continuation;
+    private SynchronizationContext? _context;
 
     /// <summary>The priority level that the request waits in.</summary>
     public PriorityLevel Level => level;
@@ -76,7 +78,7 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
     /// <inheritdoc/>
     public void UnsafeOnCompleted(Action continuation)
     {
-        _continuation = continuation;
+        (_continuation, _context) = (continuation, SynchronizationContext.Current);
         level.Enqueue(this);
     }
 
@@ -89,6 +91,19 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
         {
             long ranUs = level.NowUs - startedUs;
             level.EndTimeSlice(Seats, ranUs, extraCost: ranUs / (long)unit.TotalMicroseconds);
+        }
+    }
+
+    /// <summary>Schedules <see cref="Execute"/>. Uses the thread pool's global queue, so that the request does not overtake other work.</summary>
+    internal void Schedule()
+    {
+        if (_context is null)
+        {
+            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+        }
+        else
+        {
+            _context.Post(static request => ((QueuedRequest)request!).Execute(), this);
         }
     }
 

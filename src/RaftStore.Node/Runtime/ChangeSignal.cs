@@ -2,9 +2,9 @@ using DotNext.Threading;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Wakes the tasks that wait for a change of the node's status or view. They resume on the thread pool, never on the event loop.
-/// Thread-safe.</summary>
-internal sealed class ChangeSignal
+/// <summary>Wakes the tasks that wait for a change of the node's status or view. They resume on the thread pool or on their own
+/// <see cref="SynchronizationContext"/>, never on the event loop. Thread-safe.</summary>
+internal sealed class ChangeSignal(TimeProvider time)
 {
     /// <summary>The pause after each check of a background waiter, in milliseconds. A busy node changes thousands of times a second, and each wake-up costs a
     /// thread switch.</summary>
@@ -21,8 +21,8 @@ internal sealed class ChangeSignal
     /// <inheritdoc cref="Replica.WaitUntilAsync"/>
     public async Task<bool> WaitUntilAsync(Func<bool> condition, int timeoutMs, bool isBackground, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        end.CancelAfter(timeoutMs);
+        using CancellationTokenSource timeout = new(TimeSpan.FromMilliseconds(timeoutMs), time);
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
             while (!_tracker.IsCompleted && !cancellationToken.IsCancellationRequested)
@@ -34,8 +34,8 @@ internal sealed class ChangeSignal
                     return true;
                 }
 
-                await Task.Delay(isBackground ? BackgroundPauseMs : 0, end.Token).ConfigureAwait(false);
-                await _tracker.WaitNextAsync(seen, end.Token).ConfigureAwait(false);
+                await Task.Delay(TimeSpan.FromMilliseconds(isBackground ? BackgroundPauseMs : 0), time, end.Token);
+                await _tracker.WaitNextAsync(seen, end.Token);
             }
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)

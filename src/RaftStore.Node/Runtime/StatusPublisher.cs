@@ -24,13 +24,14 @@ internal sealed class StatusPublisher
         _log = log;
         _repair = repair;
         _snapshots = snapshots;
+        Changes = new ChangeSignal(context.Options.Time);
         _status = Make();
     }
 
     public NodeStatus Status => _status;
 
     /// <summary>Signals a new status or view. Heartbeats and the progress of replication are not signalled, so an idle node wakes nobody.</summary>
-    public ChangeSignal Changes { get; } = new();
+    public ChangeSignal Changes { get; }
 
     /// <summary>Publishes the node's status if it has changed.</summary>
     public void Publish()

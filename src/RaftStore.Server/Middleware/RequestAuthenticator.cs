@@ -30,7 +30,8 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
     {
         // Avoid context.Connection, which allocates an object that would stay in memory for as long as a watch is open.
         IHttpConnectionFeature? connection = context.Features.Get<IHttpConnectionFeature>();
-        Caller anonymous = new(0, null, connection?.RemoteIpAddress) { Port = connection?.RemotePort ?? 0 };
+        IPAddress? from = connection?.RemoteIpAddress;
+        Caller anonymous = new(0, null, from) { Connection = HashCode.Combine(from, connection?.RemotePort ?? 0) };
         if (request.Permission == RequiredPermission.None)
         {
             return new((anonymous, null));

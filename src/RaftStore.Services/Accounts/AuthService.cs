@@ -19,7 +19,8 @@ internal readonly record struct AuthChangeResult(AuthChange? Change, Problem? Pr
 internal sealed record NewToken(string Token, long ExpiresMs);
 
 /// <summary>Shows and changes users, roles and tokens, for every API.</summary>
-internal sealed class AuthService(KvService store, Authorizer permissions, PasswordHashing passwords, Authenticator authenticator, ServerSettings settings)
+internal sealed class AuthService(
+    ReplicaHost host, KvService store, Authorizer permissions, PasswordHashing passwords, Authenticator authenticator, ServerSettings settings)
 {
     /// <summary>True if permissions are checked, as far as this node knows.</summary>
     public bool IsEnabled => permissions.Rules is { IsEnabled: true };
@@ -27,7 +28,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
     /// <summary>True if there is a user or a role with that name, as far as this node knows.</summary>
     public bool Knows(string name) => permissions.Rules is { } rules && (rules.FindUser(name) is not null || rules.FindRole(name) is not null);
 
-    private static long NowMs => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+    private long NowMs => host.UnixTimeMs;
 
     /// <summary>Performs a linearizable read of the users, roles and tokens.</summary>
     public async ValueTask<(AuthView? Rules, Problem? Problem)> ReadAsync(ServiceCallContext call)
@@ -136,7 +137,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
     /// <param name="lifeMs">The token's lifetime in milliseconds; 0 for no expiry.</param>
     public async ValueTask<(NewToken? Made, Problem? Problem)> MakeTokenAsync(ServiceCallContext call, string name, IReadOnlyList<string> roles, long lifeMs)
     {
-        NewToken made = new(TokenHash.NewToken(), lifeMs == 0 ? 0 : NowMs + lifeMs);
+        NewToken made = new(TokenHash.NewToken(host), lifeMs == 0 ? 0 : NowMs + lifeMs);
         Problem? refused = await ChangeAsync(call, rules => rules.FindToken(name) is not null
             ? AuthChangeResult.Refuse(ProblemType.AuthConflict, $"There is a token '{name}' already. Delete it first, or choose another name.")
             : FindMissingRole(rules, roles) is { } missing ? new AuthChangeResult(null, missing)
@@ -170,7 +171,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
             return (null, wrong ?? new Problem(ProblemType.Unauthenticated, "The user has just been removed."));
         }
 
-        NewToken made = new(TokenHash.NewToken(), NowMs + settings.LoginMs);
+        NewToken made = new(TokenHash.NewToken(host), NowMs + settings.LoginMs);
         LoginSession login = new(TokenHash.Of(made.Token).Value, account.Number, account.SecretRevision, made.ExpiresMs);
         ChangeOutcome outcome = await store.WriteAsync(call, new LoginCommand(login, NowMs));
         return outcome.Problem is { } refused ? (null, refused) : (made, null);

@@ -9,7 +9,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Auth;
 
 /// <summary>Authenticates callers: by a token, by a user name and password, or by a client certificate.</summary>
-internal sealed class Authenticator(NodeHost host, Authorizer permissions, PasswordHashing passwords, ServerSettings settings)
+internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, PasswordHashing passwords, ServerSettings settings)
 {
     private const string CommonNameOid = "2.5.4.3";
     private const string Bearer = "Bearer ";
@@ -42,11 +42,11 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
             ? (anonymous with { Claimed = user }, wrong) : (CallerOf(account, anonymous), null);
     }
 
-    private static long NowMs => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+    private long NowMs => host.UnixTimeMs;
 
     private static Caller CallerOf(AuthAccount? account, Caller anonymous) => account is null
         ? anonymous
-        : new(account.Number, account.Name, anonymous.From) { Port = anonymous.Port, SecretRevision = account.SecretRevision, ExpiresMs = account.ExpiresMs };
+        : anonymous with { Account = account.Number, Name = account.Name, SecretRevision = account.SecretRevision, ExpiresMs = account.ExpiresMs };
 
     /// <summary>Checks the base64 credentials of HTTP's Basic scheme.</summary>
     public ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(Caller anonymous, string encoded, CancellationToken cancellationToken) =>
@@ -72,7 +72,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
             Extend(known);
         }
 
-        return new((known.Caller with { From = anonymous.From, Port = anonymous.Port }, null));
+        return new((known.Caller with { From = anonymous.From, Connection = anonymous.Connection }, null));
     }
 
     /// <summary>Extends a login token's expiry to <c>--login-ttl</c> from now. Does nothing if the token is not valid on this node.</summary>
@@ -95,15 +95,17 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
         long expiresMs = nowMs + settings.LoginMs + (settings.LoginMs / 8);
         if (extendedMs < nowMs + settings.LoginMs && Interlocked.CompareExchange(ref known.ExtendedMs, expiresMs, extendedMs) == extendedMs)
         {
-            _ = Task.Run(async () =>
+            _ = ProposeAsync();
+        }
+
+        async Task ProposeAsync()
+        {
+            LoginCommand command = LoginCommand.Extend(new LoginSession(known.Hash, known.Caller.Account, known.Caller.SecretRevision, expiresMs));
+            ReadOnlyMemory<byte> acting = AuthorizedCommand.Encode(Caller.Cluster.Account, command.Encode().Span);
+            if ((await host.StartedReplica.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty != WriteCertainty.Applied)
             {
-                LoginCommand command = LoginCommand.Extend(new LoginSession(known.Hash, known.Caller.Account, known.Caller.SecretRevision, expiresMs));
-                ReadOnlyMemory<byte> acting = AuthorizedCommand.Encode(Caller.Cluster.Account, command.Encode().Span);
-                if ((await host.StartedReplica.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty != WriteCertainty.Applied)
-                {
-                    Volatile.Write(ref known.ExtendedMs, extendedMs);
-                }
-            });
+                Volatile.Write(ref known.ExtendedMs, extendedMs);
+            }
         }
     }
 

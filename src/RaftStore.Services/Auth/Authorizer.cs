@@ -4,7 +4,7 @@ namespace RaftStore.Services.Auth;
 
 /// <summary>Authorizes requests before their handlers run. Key permissions are checked later: <see cref="KvView"/> checks them for reads, and the state machine
 /// checks them for writes.</summary>
-internal sealed class Authorizer(NodeHost host)
+internal sealed class Authorizer(ReplicaHost host)
 {
     private AuthView? _rules;
     private bool _hasCaughtUp;

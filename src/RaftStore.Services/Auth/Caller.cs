@@ -9,12 +9,9 @@ namespace RaftStore.Services.Auth;
 /// <param name="From">The connection's remote address. Headers such as <c>X-Forwarded-For</c> are ignored, because a client can write anything there.</param>
 internal readonly record struct Caller(long Account, string? Name, IPAddress? From = null)
 {
-    /// <summary>The connection's remote port. The port distinguishes connections from the same address.</summary>
-    public int Port { get; init; }
-
     /// <summary>A hash of the caller's address and port. The hash decides which queues hold the connection's requests. The hash has a random seed per process,
     /// so a client cannot deliberately collide with another connection.</summary>
-    public int Connection => HashCode.Combine(From, Port);
+    public int Connection { get; init; }
 
     /// <summary>The revision of the password or token that the caller presented; see <see cref="AuthAccount"/>.</summary>
     public long SecretRevision { get; init; }
@@ -35,16 +32,16 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>True if the caller is authenticated.</summary>
     public bool IsAuthenticated => Account != 0;
 
-    /// <summary>True if the caller's token has expired since it was checked.</summary>
-    public bool HasExpired => ExpiresMs > 0 && ExpiresMs <= TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-
     /// <summary>True if the caller's open watch and lease renewal streams continue after a password change, as in etcd.</summary>
     public bool SurvivesPasswordChange { get; init; }
+
+    /// <summary>True if the caller's token has expired since it was checked.</summary>
+    public bool HasExpired(TimeProvider time) => ExpiresMs > 0 && ExpiresMs <= time.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>True if the password has changed since the caller logged in.</summary>
     public bool HasOldPassword(AuthView rules) => rules.IsEnabled && rules.Find(Account) is { } now && now.SecretRevision != SecretRevision;
 
     /// <summary>The caller's current permissions. Open streams call this method to check that the caller still has access.</summary>
-    public AccountPermissions PermissionsBy(AuthView rules) =>
-        HasExpired || (!SurvivesPasswordChange && HasOldPassword(rules)) ? AccountPermissions.None : rules.PermissionsOf(Account);
+    public AccountPermissions PermissionsBy(AuthView rules, TimeProvider time) =>
+        HasExpired(time) || (!SurvivesPasswordChange && HasOldPassword(rules)) ? AccountPermissions.None : rules.PermissionsOf(Account);
 }

@@ -60,11 +60,11 @@ internal sealed partial class PasswordHashing : IDisposable
     private readonly Lazy<string> _dummyHash;
 
     /// <param name="log">Gets a warning for refused logins.</param>
-    /// <param name="hasher">The slow hash. Only tests replace it.</param>
-    /// <param name="time">The clock that spaces the warnings; null for the machine's.</param>
-    public PasswordHashing(ILogger<PasswordHashing> log, IPasswordHasher<string>? hasher = null, TimeProvider? time = null)
+    /// <param name="time">The clock that spaces the warnings.</param>
+    /// <param name="hasher">The slow hash. Only tests and the simulator replace it.</param>
+    public PasswordHashing(ILogger<PasswordHashing> log, TimeProvider time, IPasswordHasher<string>? hasher = null)
     {
-        (_log, _time) = (log, time ?? TimeProvider.System);
+        (_log, _time) = (log, time);
         _hasher = hasher ?? new PasswordHasher<string>(Options.Create(new PasswordHasherOptions { IterationCount = Iterations }));
         _dummyHash = new Lazy<string>(() => _hasher.HashPassword("", Convert.ToHexString(RandomNumberGenerator.GetBytes(32))));
     }
@@ -96,7 +96,10 @@ internal sealed partial class PasswordHashing : IDisposable
         }
 
         using RateLimitLease turn = await _hashing.AcquireAsync();
-        return turn.IsAcquired ? (await Task.Run(() => _hasher.HashPassword("", password)), null) : (null, TooBusy());
+
+        // Hash on the thread pool: the caller may be on a thread that serves sockets.
+        await Task.Yield();
+        return turn.IsAcquired ? (_hasher.HashPassword("", password), null) : (null, TooBusy());
     }
 
     /// <summary>True if the password was verified recently and is still current. The result is always false if the client's address has too many failed logins.
@@ -184,9 +187,11 @@ internal sealed partial class PasswordHashing : IDisposable
             return null;
         }
 
+        // Hash on the thread pool: the caller may be on a thread that serves sockets.
+        await Task.Yield();
         string hash = account?.Secret is { Length: > 0 } own and not AuthAccount.LockedSecret ? own : _dummyHash.Value;
-        bool isCorrect = await Task.Run(() => account is { HasBcryptHash: true }
-            ? BCrypt.Net.BCrypt.Verify(password, hash) : _hasher.VerifyHashedPassword("", hash, password) != PasswordVerificationResult.Failed);
+        bool isCorrect = account is { HasBcryptHash: true }
+            ? BCrypt.Net.BCrypt.Verify(password, hash) : _hasher.VerifyHashedPassword("", hash, password) != PasswordVerificationResult.Failed;
         if (!isCorrect || account is null || password.Length == 0)
         {
             Remember(_wrong, guess, true);

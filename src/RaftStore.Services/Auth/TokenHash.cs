@@ -15,7 +15,12 @@ internal readonly struct TokenHash(ReadOnlySpan<byte> digest)
     public UInt128 Value { get; } = BinaryPrimitives.ReadUInt128BigEndian(digest);
 
     /// <summary>Generates a new token.</summary>
-    public static string NewToken() => Prefix + Convert.ToHexString(RandomNumberGenerator.GetBytes(32)).ToLowerInvariant();
+    public static string NewToken(ReplicaHost host)
+    {
+        Span<byte> secret = stackalloc byte[32];
+        host.FillRandom(secret);
+        return Prefix + Convert.ToHexStringLower(secret);
+    }
 
     public static TokenHash Of(string token) => new(SHA256.HashData(Encoding.UTF8.GetBytes(token)));
 

@@ -22,7 +22,7 @@ internal sealed partial class FairQueuing : IDisposable
     /// <summary>A scan is charged one unit of cost for this much CPU time.</summary>
     private static readonly TimeSpan ScanTimePerCost = TimeSpan.FromMicroseconds(50);
 
-    private readonly NodeHost _host;
+    private readonly ReplicaHost _host;
     private readonly ServerSettings _settings;
     private readonly bool _isEnabled;
     private readonly PriorityLevel _operators;
@@ -32,17 +32,17 @@ internal sealed partial class FairQueuing : IDisposable
     private readonly ILogger _log;
     private readonly LogThrottle _warnings = new(intervalMs: 10_000);
 
-    public FairQueuing(NodeHost host, ServerSettings settings, ILoggerFactory loggers)
+    public FairQueuing(ReplicaHost host, ServerSettings settings, ILoggerFactory loggers)
     {
         (_host, _settings, _isEnabled, _log) = (host, settings, !settings.DisablesFairQueuing, loggers.CreateLogger("RaftStore.Http"));
-        _scans = new PriorityLevel("scans", AdaptiveLimit.Fixed(_isEnabled ? Environment.ProcessorCount : int.MaxValue), TimeProvider.System);
+        _scans = new PriorityLevel("scans", AdaptiveLimit.Fixed(_isEnabled ? host.ProcessorCount : int.MaxValue), host.Time);
         (_operators, _writes, _reads) = (Adaptive("operators"), Adaptive("writes"), Adaptive("reads"));
         Levels = [_operators, _writes, _reads, _scans];
 
         long ApplyTimeUs() => host.StartedReplica.ApplyTimeUs;
 
         PriorityLevel Adaptive(string name) =>
-            new(name, new AdaptiveLimit(MinSeats, MaxSeats, TimeSpan.FromMilliseconds(settings.QueueDelayTargetMs), ApplyTimeUs), TimeProvider.System)
+            new(name, new AdaptiveLimit(MinSeats, MaxSeats, TimeSpan.FromMilliseconds(settings.QueueDelayTargetMs), ApplyTimeUs), host.Time)
             {
                 MaxWaitingBytes = host.Budget.FairQueueBytes,
                 Background = _scans,
@@ -124,7 +124,8 @@ internal sealed partial class FairQueuing : IDisposable
     private long MaxWaitMs(in ServiceCallContext call) => (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
 
     /// <summary>True if the caller may continue on its pool thread without queuing, because no other work is waiting for a thread.</summary>
-    private bool IsPoolIdle() => Thread.CurrentThread.IsThreadPoolThread && (!_isEnabled || (_scans.HasFreeSeat && ThreadPool.PendingWorkItemCount == 0));
+    private bool IsPoolIdle() => SynchronizationContext.Current is null && Thread.CurrentThread.IsThreadPoolThread
+        && (!_isEnabled || (_scans.HasFreeSeat && ThreadPool.PendingWorkItemCount == 0));
 
     private QueuedRequest Scan(in Caller caller, long? maxWaitMs) =>
         new(_scans, FlowOf(caller), cost: 1) { MaxWaitMs = maxWaitMs, TimePerCost = ScanTimePerCost };

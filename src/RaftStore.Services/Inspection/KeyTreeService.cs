@@ -1,3 +1,4 @@
+using DotNext.Threading;
 using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 
@@ -11,7 +12,7 @@ internal sealed record PrefixNode(byte[] Key, bool IsPrefix, long Keys, long? By
 internal sealed record PrefixUsage(long Revision, long Keys, long Bytes, IReadOnlyList<PrefixNode> Largest);
 
 /// <summary>Shows keys as a tree, with <c>/</c> as the separator. The caller must be allowed to read the whole prefix. Thread-safe.</summary>
-internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
+internal sealed class KeyTreeService(TimeProvider time) : IDisposable
 {
     internal const int MaxLargest = 20;
 
@@ -28,8 +29,7 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
     /// <summary>A page ends once its keys have this many bytes.</summary>
     private const int MaxPageBytes = 256 << 10;
 
-    private readonly TimeProvider _time = time ?? TimeProvider.System;
-    private readonly SemaphoreSlim _scanning = new(1);
+    private readonly AsyncExclusiveLock _scanning = new();
     private volatile CachedPrefixUsage[] _cache = [];
 
     /// <summary>Lists one level below a prefix. Listing one entry takes O(log n) time, regardless of the number of keys below the entry.</summary>
@@ -69,7 +69,7 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
             return cached;
         }
 
-        await _scanning.WaitAsync(cancellationToken);
+        await _scanning.AcquireAsync(cancellationToken);
         try
         {
             if (FindCached(prefix, reader.View.Revision) is { } justMeasured)
@@ -78,7 +78,7 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
             }
 
             PrefixUsage usage = await ScanAsync(reader, KeyRange.Prefix(prefix), cancellationToken);
-            _cache = [new(prefix, usage, _time.GetTimestamp()), .. _cache.Where(old => !old.Prefix.SequenceEqual(prefix)).Take(MaxCached - 1)];
+            _cache = [new(prefix, usage, time.GetTimestamp()), .. _cache.Where(old => !old.Prefix.SequenceEqual(prefix)).Take(MaxCached - 1)];
             return usage;
         }
         finally
@@ -90,7 +90,7 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _scanning.Dispose();
 
-    private static async Task<PrefixUsage> ScanAsync(KvReader reader, KeyRange range, CancellationToken cancellationToken)
+    private async Task<PrefixUsage> ScanAsync(KvReader reader, KeyRange range, CancellationToken cancellationToken)
     {
         // Skip the levels that all keys share, such as Kubernetes' "/registry/".
         ReadOnlySpan<byte> first = First(reader, range)?.Key;
@@ -100,7 +100,7 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
         int left = KeysPerSlice;
         while (!cursor.Visit((in KvItemSpan item) => left-- > 0 && parts.Add(item)))
         {
-            await Task.Delay(1, cancellationToken);
+            await Task.Delay(TimeSpan.FromMilliseconds(1), time, cancellationToken);
             left = KeysPerSlice;
         }
 
@@ -123,7 +123,7 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
         key[prefixLength..].IndexOf((byte)'/') is >= 0 and int slash ? (prefixLength + slash + 1, true) : (key.Length, false);
 
     private PrefixUsage? FindCached(byte[] prefix, long revision) => Array.Find(_cache, cached => cached.Prefix.SequenceEqual(prefix)
-        && (cached.Usage.Revision >= revision || _time.GetElapsedTime(cached.Timestamp) < CachedPerKey * cached.Usage.Keys))?.Usage;
+        && (cached.Usage.Revision >= revision || time.GetElapsedTime(cached.Timestamp) < CachedPerKey * cached.Usage.Keys))?.Usage;
 
     private sealed record CachedPrefixUsage(byte[] Prefix, PrefixUsage Usage, long Timestamp);
 

@@ -36,7 +36,7 @@ internal sealed record TrafficEstimate(
 
 /// <summary>Estimates this node's hottest keys and busiest clients. Requests are sampled only while <see cref="Read"/> is called regularly. An idle sampler
 /// holds no memory, and costs one null check per request. Thread-safe.</summary>
-internal sealed class TrafficSampler(TimeProvider? time = null)
+internal sealed class TrafficSampler(TimeProvider time)
 {
     /// <summary>The counts are reset at this interval, so that they show the current load.</summary>
     internal static readonly TimeSpan WindowLength = TimeSpan.FromSeconds(5);
@@ -52,7 +52,6 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
     /// for over 0.4% of the accesses.</summary>
     internal const int Counters = 256;
 
-    private readonly TimeProvider _time = time ?? TimeProvider.System;
     private readonly Lock _gate = new();
     private volatile SamplingWindow? _current;
     private TrafficEstimate? _previous;
@@ -70,14 +69,14 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
     {
         lock (_gate)
         {
-            long now = _time.GetTimestamp();
-            if (_current is not { } window || _time.GetElapsedTime(_lastRead, now) > IdleTimeout)
+            long now = time.GetTimestamp();
+            if (_current is not { } window || time.GetElapsedTime(_lastRead, now) > IdleTimeout)
             {
                 (_current, _previous) = (window = new SamplingWindow(now, stride: 1), null);
             }
 
             _lastRead = now;
-            TimeSpan age = _time.GetElapsedTime(window.Started, now);
+            TimeSpan age = time.GetElapsedTime(window.Started, now);
             if (age >= WindowLength)
             {
                 _previous = window.Summarize(age);
@@ -92,7 +91,7 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
     {
         lock (_gate)
         {
-            if (_time.GetElapsedTime(_lastRead) > IdleTimeout)
+            if (time.GetElapsedTime(_lastRead) > IdleTimeout)
             {
                 (_current, _previous) = (null, null);
                 return null;

@@ -14,7 +14,8 @@ namespace RaftStore.Services.Keys;
 
 /// <summary>Serves reads and writes for every API, and enforces permissions, limits, consistency and timeouts. The API handlers only parse requests and write
 /// responses, and may call this service from any thread. The node must be bootstrapped.</summary>
-internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota quota, TrafficSampler traffic, FairQueuing fairness, ServerSettings settings)
+internal sealed class KvService(
+    ReplicaHost host, Authorizer permissions, NodeQuota quota, TrafficSampler traffic, FairQueuing fairness, ServerSettings settings)
 {
     /// <summary>The transaction size that is always allowed, in bytes.</summary>
     private const int TransactionBytes = 4 << 20;
@@ -198,8 +199,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         // Ignore the idempotency key: the new revision depends on the clock, so a retry would not match the original command. A retry may raise the revision a
         // second time, which is harmless.
         call = call with { Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null };
-        long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-        return RevisionBump.Above(Math.Max(aboveRevision, read.View!.Revision), nowMs) is { } revision and <= RevisionBump.MaxRequested
+        return RevisionBump.Above(Math.Max(aboveRevision, read.View!.Revision), host.UnixTimeMs) is { } revision and <= RevisionBump.MaxRequested
             ? await WriteAsync(call, new BumpRevisionCommand(revision))
             : new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, RevisionBump.TooHigh));
     }

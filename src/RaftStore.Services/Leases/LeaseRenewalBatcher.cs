@@ -6,8 +6,9 @@ namespace RaftStore.Services.Leases;
 
 /// <summary>Batches lease renewals. Renewals that arrive while one batch is in flight share the next log entry. If the waiting renewals do not fit into one
 /// entry, the connections take turns. Taking turns ensures that a flood of renewals on one connection cannot make other clients' leases expire.</summary>
+/// <param name="time">The timers.</param>
 /// <param name="renewAsync">Renews a batch of at most <see cref="RenewLeasesCommand.MaxCount"/> leases. The result has one part for each lease.</param>
-internal sealed class LeaseRenewalBatcher(Func<long[], Task<ChangeOutcome>> renewAsync)
+internal sealed class LeaseRenewalBatcher(TimeProvider time, Func<long[], Task<ChangeOutcome>> renewAsync)
 {
     /// <summary>How long the next batch waits for the previous batch's result. Without this timeout, one lost batch would block all renewals until that batch's
     /// deadline.</summary>
@@ -51,7 +52,7 @@ internal sealed class LeaseRenewalBatcher(Func<long[], Task<ChangeOutcome>> rene
     {
         while (Take() is { Count: > 0 } batch)
         {
-            await Task.WhenAny(SendAsync(batch), Task.Delay(LongestWait));
+            await Task.WhenAny(SendAsync(batch), Task.Delay(LongestWait, time));
         }
     }
 

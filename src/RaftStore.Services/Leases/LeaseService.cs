@@ -6,10 +6,10 @@ using RaftStore.Services.Keys;
 namespace RaftStore.Services.Leases;
 
 /// <summary>Renews leases for every API. Grants and revocations are ordinary writes of the <see cref="KvService"/>. Thread-safe.</summary>
-internal sealed class LeaseService(NodeHost host, KvService store, Authorizer permissions)
+internal sealed class LeaseService(ReplicaHost host, KvService store, Authorizer permissions)
 {
-    private readonly LeaseRenewalBatcher _renewals =
-        new(async ids => await store.WriteAsync(new ServiceCallContext(Caller.Cluster, RequiredPermission.Authenticated), new RenewLeasesCommand(ids)));
+    private readonly LeaseRenewalBatcher _renewals = new(host.Time,
+        async ids => await store.WriteAsync(new ServiceCallContext(Caller.Cluster, RequiredPermission.Authenticated), new RenewLeasesCommand(ids)));
 
     private KvView? View => host.StartedReplica.View;
 
@@ -40,9 +40,9 @@ internal sealed class LeaseService(NodeHost host, KvService store, Authorizer pe
         return alone.Problem is null ? new ChangeOutcome(alone.Result.Parts[0], OutcomeMapper.OfResult(alone.Result.Parts[0])) : alone;
     }
 
-    private static Problem? CheckRenewal(in Caller caller, KvView view, long id)
+    private Problem? CheckRenewal(in Caller caller, KvView view, long id)
     {
-        AccountPermissions granted = caller.PermissionsBy(view.Table<AuthView>());
+        AccountPermissions granted = caller.PermissionsBy(view.Table<AuthView>(), host.Time);
         return !granted.IsAuthenticated ? Authorizer.LoginEnded()
             : view.Table<LeasesView>().Find(id) is not { } lease ? OutcomeMapper.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
             : lease.MayBeControlledBy(caller.Account, granted, view.Table<LocksView>().NameOf(id)) ? null : Authorizer.Refuse(isAuthenticated: true);

@@ -1,16 +1,17 @@
 using System.Threading.RateLimiting;
+using RaftStore.Node;
 
 namespace RaftStore.Services.Limits;
 
 /// <summary>Limits bytes per second. The length of a request or response is not known in advance, so a single request or response may exceed the rate limit.
 /// Once the limit is exceeded, acquisitions fail until the excess has drained. To test whether the limit is exceeded, acquire 0 bytes.</summary>
-internal sealed class ByteRateLimiter(long bytesPerSecond) : RateLimiter
+internal sealed class ByteRateLimiter(long bytesPerSecond, NodeClock clock) : RateLimiter
 {
     private readonly Lock _gate = new();
 
     /// <summary>The number of bytes in the leaky bucket. The bucket drains at the configured number of bytes per second.</summary>
     private long _used;
-    private long _countedMs = Environment.TickCount64;
+    private long _countedMs = clock.NowMs;
 
     /// <inheritdoc/>
     public override TimeSpan? IdleDuration
@@ -20,7 +21,7 @@ internal sealed class ByteRateLimiter(long bytesPerSecond) : RateLimiter
             lock (_gate)
             {
                 Refill();
-                return _used == 0 ? TimeSpan.FromMilliseconds(Environment.TickCount64 - _countedMs) : null;
+                return _used == 0 ? TimeSpan.FromMilliseconds(clock.NowMs - _countedMs) : null;
             }
         }
     }
@@ -34,7 +35,7 @@ internal sealed class ByteRateLimiter(long bytesPerSecond) : RateLimiter
         lock (_gate)
         {
             Refill();
-            _countedMs = _used == 0 ? Environment.TickCount64 : _countedMs;
+            _countedMs = _used == 0 ? clock.NowMs : _countedMs;
             bool isAllowed = _used < bytesPerSecond;
             _used += permitCount;
             return isAllowed ? Lease.Acquired : Lease.Denied;
@@ -46,7 +47,7 @@ internal sealed class ByteRateLimiter(long bytesPerSecond) : RateLimiter
 
     private void Refill()
     {
-        long elapsedMs = Environment.TickCount64 - _countedMs;
+        long elapsedMs = clock.NowMs - _countedMs;
         if (_used > 0 && elapsedMs > 0)
         {
             _used = Math.Max(0, _used - (bytesPerSecond * elapsedMs / 1000));

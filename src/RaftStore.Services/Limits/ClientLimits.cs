@@ -1,12 +1,13 @@
 using System.Net;
 using System.Threading.RateLimiting;
+using RaftStore.Node;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Limits;
 
 /// <summary>Per-client limits on requests, bytes, connections and watches. The limiters drop the state of idle clients automatically.</summary>
-internal sealed class ClientLimits(ServerSettings settings) : IDisposable
+internal sealed class ClientLimits(ServerSettings settings, TimeProvider time) : IDisposable
 {
     /// <summary>The token bucket is refilled this often, in milliseconds, so that a client is not blocked for a whole second.</summary>
     private const int PeriodMs = 100;
@@ -16,7 +17,7 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
     private const int UnauthenticatedStreamsPerSecond = 500;
 
     private readonly LazyPartitionedLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));
-    private readonly LazyPartitionedLimiter<ClientId>? _bytes = Make(settings.ClientBytesPerSecond, limit => new ByteRateLimiter(limit));
+    private readonly LazyPartitionedLimiter<ClientId>? _bytes = Make(settings.ClientBytesPerSecond, limit => new ByteRateLimiter(limit, new NodeClock(time)));
     private readonly LazyPartitionedLimiter<ClientId>? _connections = Make(settings.MaxClientConnections, AtATime);
     private readonly LazyPartitionedLimiter<ClientId>? _watches = Make(settings.MaxClientWatches, AtATime);
     private readonly LazyPartitionedLimiter<ClientId> _unauthenticated =

@@ -7,7 +7,7 @@ namespace RaftStore.Services.Limits;
 
 /// <summary>This node's own limit for the size of the store, <c>--quota</c> (ADR 24). A node cannot refuse a committed write, so it enforces its quota by
 /// making the whole cluster read-only. The cluster stays read-only until an operator allows writes again.</summary>
-internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<NodeQuota> log)
+internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogger<NodeQuota> log)
 {
     /// <summary>The pause after an attempt to make the store read-only, in milliseconds. Without a leader, an attempt fails at once.</summary>
     private const int RetryMs = 100;
@@ -50,7 +50,7 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
         while (settings.QuotaBytes > 0 && await replica.WaitUntilAsync(MustEnforce, isBackground: true, cancellationToken: stoppingToken))
         {
             await EnforceAsync(moreBytes: 0);
-            await Task.Delay(RetryMs, stoppingToken);
+            await host.DelayAsync(RetryMs, stoppingToken);
         }
 
         bool MustEnforce() => IsExceeded(moreBytes: 0) && replica.View is { Limits.IsReadOnly: false };

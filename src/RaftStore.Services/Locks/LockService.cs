@@ -3,12 +3,11 @@ using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 using RaftStore.Services.Leases;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Services.Locks;
 
 /// <summary>Acquires locks on behalf of callers, and waits in a lock's queue if necessary. Thread-safe.</summary>
-internal sealed class LockService(NodeHost host, NodeService node, KvService store, LeaseService leases, Authorizer permissions)
+internal sealed class LockService(ReplicaHost host, KvService store, LeaseService leases, Authorizer permissions)
 {
     /// <summary>The wait of a detached claim ends after this many milliseconds without a leader, so that the client can retry on another node.</summary>
     private const int MaxLeaderlessMs = 2000;
@@ -36,8 +35,8 @@ internal sealed class LockService(NodeHost host, NodeService node, KvService sto
     {
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, host.Stopping);
         Task<long> waiting = _waiters.WaitAsync(name, lease, (long)wait.TotalMilliseconds, end.Token);
-        await Task.WhenAny(waiting, node.WhenLeaderIsLostAsync(MaxLeaderlessMs));
-        await end.CancelAsync();
+        await Task.WhenAny(waiting, host.WhenLeaderIsLostAsync(MaxLeaderlessMs));
+        end.Cancel();
         long token = await waiting;
 
         // Check the permission after the wait, because a lagging node may have learned of a new permission in the meantime.
@@ -78,7 +77,7 @@ internal sealed class LockService(NodeHost host, NodeService node, KvService sto
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, host.Stopping);
         while (true)
         {
-            request = request with { Ticket = Random.Shared.NextInt64(1, long.MaxValue), Waits = waitMs > 0, Exists = isOnce };
+            request = request with { Ticket = NewTicket(), Waits = waitMs > 0, Exists = isOnce };
             ChangeOutcome asked = await store.WriteAsync(call, request);
             if (asked.Problem is { } refused)
             {
@@ -128,6 +127,13 @@ internal sealed class LockService(NodeHost host, NodeService node, KvService sto
 
     /// <summary>Reads the state that shows who holds a lock, and who waits for it.</summary>
     public ValueTask<ReadOutcome> ReadAsync(ServiceCallContext call, bool isStale) => store.ReadAsync(call, new ReadConstraints(isStale));
+
+    private long NewTicket()
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(long)];
+        host.FillRandom(bytes);
+        return (BitConverter.ToInt64(bytes) & long.MaxValue) | 1;
+    }
 
     private async ValueTask<bool> IsOverAsync(ServiceCallContext call, string name, long lease) =>
         await store.ReadAsync(call, default) is { View: { } view, Problem: null } && view.Table<LocksView>().Find(name, lease) is null;
@@ -183,7 +189,7 @@ internal sealed class LockService(NodeHost host, NodeService node, KvService sto
                 }
 
                 renewMs = host.Clock.NowMs + (ttlMs / 3);
-                await Task.Delay(token > 0 ? RetryMs : 0, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await host.DelayAsync(token > 0 ? RetryMs : 0, end).SuppressThrowing();
             }
 
             token = await _waiters.WaitAsync(claim.Name, claim.Lease, Math.Min(renewMs, endMs) - host.Clock.NowMs, end);

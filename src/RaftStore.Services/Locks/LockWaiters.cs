@@ -2,7 +2,7 @@ namespace RaftStore.Services.Locks;
 
 /// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock. All requests share one wait on the replica, so a write
 /// wakes one task, however many requests wait. Thread-safe.</summary>
-internal sealed class LockWaiters(NodeHost host)
+internal sealed class LockWaiters(ReplicaHost host)
 {
     private readonly Lock _gate = new();
     private readonly HashSet<Waiter> _waiting = [];
@@ -25,12 +25,14 @@ internal sealed class LockWaiters(NodeHost host)
             }
 
             _waiting.Add(waiter);
-            _ = _isFollowing ? null : Task.Run(FollowAsync, CancellationToken.None);
+            _ = _isFollowing ? null : FollowAsync();
             _isFollowing = true;
         }
 
         TimeSpan wait = TimeSpan.FromMilliseconds(Math.Clamp(Math.Ceiling(waitMs / host.Clock.Factor), 0, int.MaxValue));
-        await waiter.Task.WaitAsync(wait, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        using ITimer timeout = host.Time.CreateTimer(Waiter.GiveUp, waiter, wait, Timeout.InfiniteTimeSpan);
+        using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Waiter.GiveUp, waiter);
+        await waiter.Task;
         lock (_gate)
         {
             _waiting.Remove(waiter);
@@ -38,7 +40,12 @@ internal sealed class LockWaiters(NodeHost host)
         }
     }
 
-    private Task<bool> FollowAsync() => host.StartedReplica.WaitUntilAsync(WakeHolders);
+    private async Task FollowAsync()
+    {
+        // The caller holds the lock.
+        await Task.Yield();
+        await host.StartedReplica.WaitUntilAsync(WakeHolders);
+    }
 
     /// <returns>True if no request waits any more.</returns>
     private bool WakeHolders()
@@ -60,6 +67,8 @@ internal sealed class LockWaiters(NodeHost host)
     private sealed class Waiter(string name, long lease) : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public long Token { get; private set; }
+
+        public static void GiveUp(object? waiter) => ((Waiter)waiter!).TrySetResult();
 
         public bool TryWake(LocksView? locks) => (Token = locks?.Find(name, lease)?.Token ?? 0) > 0 && TrySetResult();
     }

@@ -21,24 +21,24 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <summary>The pause before a refused read is repeated if the node's status does not explain the refusal, in milliseconds.</summary>
     private const int RetryMs = 10;
 
-    /// <summary>The running waits for the loss of the leader, by their duration. Each caller uses one fixed duration.</summary>
-    private readonly Dictionary<int, Task> _leaderLosses = [];
-
     private readonly TaskCompletionSource _serving = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <inheritdoc cref="NodeHost.Id"/>
+    /// <summary>The part of the node that other services need.</summary>
+    public ReplicaHost Host => host;
+
+    /// <inheritdoc cref="ReplicaHost.Id"/>
     public NodeId Id => host.Id;
 
-    /// <inheritdoc cref="NodeHost.Cluster"/>
+    /// <inheritdoc cref="ReplicaHost.Cluster"/>
     public ClusterId Cluster => host.Cluster;
 
     /// <inheritdoc cref="NodeHost.Members"/>
     public Configuration? Members => host.Members;
 
-    /// <inheritdoc cref="NodeHost.IsReadReplica"/>
+    /// <inheritdoc cref="ReplicaHost.IsReadReplica"/>
     public bool IsReadReplica => host.IsReadReplica;
 
-    /// <inheritdoc cref="NodeHost.IsNewReadReplica"/>
+    /// <inheritdoc cref="ReplicaHost.IsNewReadReplica"/>
     public bool IsNewReadReplica => host.IsNewReadReplica;
 
     /// <summary>True if this read replica is short of memory or disk space. The leader then sends it no entries, so it cannot even learn the outcome of a write
@@ -49,7 +49,7 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     public Problem? ReadReplicaProblem =>
         IsSuspended ? OutcomeMapper.SuspendedReadReplica(Status.HasMemory) : IsNewReadReplica ? OutcomeMapper.NewReadReplica() : null;
 
-    /// <inheritdoc cref="NodeHost.Clock"/>
+    /// <inheritdoc cref="ReplicaHost.Clock"/>
     public NodeClock Clock => host.Clock;
 
     /// <inheritdoc cref="NodeHost.Phase"/>
@@ -94,7 +94,7 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <inheritdoc cref="NodeHost.Faults"/>
     public FaultInjector? Faults => host.Faults;
 
-    /// <inheritdoc cref="NodeHost.Budget"/>
+    /// <inheritdoc cref="ReplicaHost.Budget"/>
     public MemoryBudget Budget => host.Budget;
 
     /// <summary>True once the node is a member of a cluster and has loaded its data.</summary>
@@ -143,10 +143,10 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <summary>Waits until the node has started and has confirmed a linearizable read.</summary>
     public async Task WaitUntilReadyAsync(CancellationToken cancellationToken)
     {
-        await host.WaitUntilStartedAsync(cancellationToken).ConfigureAwait(false);
-        while (await ConfirmReadAsync(settings.RequestTimeoutMs).AsTask().WaitAsync(cancellationToken).ConfigureAwait(false) != RefusalReason.None)
+        await host.WaitUntilStartedAsync(cancellationToken);
+        while (await ConfirmReadAsync(settings.RequestTimeoutMs).AsTask().WaitAsync(cancellationToken) != RefusalReason.None)
         {
-            await WaitToRetryAsync(() => Status is { Leader.IsNone: false, Loading: null, Divergence: null }, cancellationToken).ConfigureAwait(false);
+            await WaitToRetryAsync(() => Status is { Leader.IsNone: false, Loading: null, Divergence: null }, cancellationToken);
         }
     }
 
@@ -155,10 +155,10 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <exception cref="OperationCanceledException">The caller has cancelled.</exception>
     public async Task WaitUntilAsync(Func<bool> condition, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Stopping);
-        end.CancelAfter(settings.RequestTimeoutMs);
+        using CancellationTokenSource timeout = new(TimeSpan.FromMilliseconds(settings.RequestTimeoutMs), host.Time);
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Stopping, timeout.Token);
         Task started = host.WaitUntilStartedAsync(end.Token);
-        await started.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await started.SuppressThrowing();
         if (host.Replica is { } replica)
         {
             await replica.WaitUntilAsync(condition, cancellationToken: end.Token);
@@ -167,33 +167,15 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
         cancellationToken.ThrowIfCancellationRequested();
     }
 
-    /// <summary>Completes when there has been no leader for the given time, or when the server begins to stop. All callers share one wait, because Kubernetes
-    /// alone opens about a hundred streams. Needs <see cref="IsStarted"/>.</summary>
-    public Task WhenLeaderIsLostAsync(int durationMs)
-    {
-        lock (_leaderLosses)
-        {
-            return _leaderLosses[durationMs] =
-                _leaderLosses.GetValueOrDefault(durationMs) is { IsCompleted: false } running ? running : WaitForLeaderLossAsync(durationMs);
-        }
-    }
-
-    private async Task WaitForLeaderLossAsync(int durationMs)
-    {
-        Replica replica = host.StartedReplica;
-        for (bool hasLeader = true; hasLeader;)
-        {
-            hasLeader = await replica.WaitUntilAsync(() => Status.Leader.IsNone, isBackground: true, cancellationToken: Stopping)
-                && await replica.WaitUntilAsync(() => !Status.Leader.IsNone, durationMs, cancellationToken: Stopping);
-        }
-    }
+    /// <inheritdoc cref="ReplicaHost.WhenLeaderIsLostAsync"/>
+    public Task WhenLeaderIsLostAsync(int durationMs) => host.WhenLeaderIsLostAsync(durationMs);
 
     /// <summary>Waits until a refused read may succeed. The status does not show a full input queue, so that case gets a short pause.</summary>
     private async Task WaitToRetryAsync(Func<bool> maySucceed, CancellationToken cancellationToken)
     {
-        if (maySucceed() || !await host.StartedReplica.WaitUntilAsync(maySucceed, cancellationToken: cancellationToken).ConfigureAwait(false))
+        if (maySucceed() || !await host.StartedReplica.WaitUntilAsync(maySucceed, cancellationToken: cancellationToken))
         {
-            await Task.Delay(RetryMs, cancellationToken).ConfigureAwait(false);
+            await host.DelayAsync(RetryMs, cancellationToken);
         }
     }
 }

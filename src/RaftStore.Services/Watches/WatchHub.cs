@@ -20,7 +20,7 @@ internal enum WatchStallReason
 /// <summary>Dispatches each new change in the store to the groups that watch the changed key. The hub runs only while at least one watch is open.
 /// Thread-safe.</summary>
 /// <param name="maxStalenessMs">Watches count as stalled if the node's state may be older than this many milliseconds.</param>
-internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
+internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 {
     /// <summary>How often the hub checks the node's condition, and whether there are still any watches, in milliseconds.</summary>
     private const int CheckMs = 500;
@@ -104,7 +104,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
                 (_isFollowing, _suspected, _stall) = (true, WatchStallReason.None, WatchStallReason.None);
                 _unseen = host.StartedReplica.OpenReader(ReaderKind.Node);
                 Volatile.Write(ref _seen, Math.Max(_seen, (_unseen?.View ?? view).Revision));
-                _ = Task.Run(FollowAsync);
+                _ = FollowAsync();
             }
 
             if (_index.Get(query) is not { } group)
@@ -137,6 +137,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 
     private async Task FollowAsync()
     {
+        // The caller holds the lock.
+        await Task.Yield();
         try
         {
             while (await FollowOnceAsync(host.StartedReplica))
@@ -144,7 +146,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
                 int watches = _told.Sum(group => group.Members);
                 if (watches >= WatchesPerMs)
                 {
-                    await Task.Delay(Math.Min(watches / WatchesPerMs, MaxGatherMs));
+                    await host.DelayAsync(Math.Min(watches / WatchesPerMs, MaxGatherMs));
                 }
             }
         }
@@ -163,7 +165,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         RefusalReason reason = await replica.WaitForRevisionAsync(Seen + 1, host.Clock.NowMs + CheckMs, ContinuationThread.EventLoop);
         if (reason is not (RefusalReason.None or RefusalReason.TimedOut))
         {
-            await Task.Delay(RetryMs);
+            await host.DelayAsync(RetryMs);
         }
         else if (replica.View?.Revision > Seen + 1 || replica.View?.ChangeCount - _unseen?.View.ChangeCount > MaxInlineChanges
             || Volatile.Read(ref _watches) > MaxInlineWatches)

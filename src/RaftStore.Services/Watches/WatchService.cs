@@ -8,7 +8,7 @@ using RaftStore.Services.Limits;
 namespace RaftStore.Services.Watches;
 
 /// <summary>Opens watches for every API. Thread-safe.</summary>
-internal sealed class WatchService(NodeHost host, KvService store, ClientLimits limits, FairQueuing fairness, ServerSettings settings)
+internal sealed class WatchService(ReplicaHost host, KvService store, ClientLimits limits, FairQueuing fairness, ServerSettings settings)
 {
     /// <summary>The memory of a watch without its keys: 2 KiB while it is idle, and the messages that it may read without a permit.</summary>
     private const int WatchBytes = (2 << 10) + WatchGroup.FreeBytes;
@@ -29,7 +29,7 @@ internal sealed class WatchService(NodeHost host, KvService store, ClientLimits 
         }
 
         AuthView rules = view.Table<AuthView>();
-        AccountPermissions granted = call.Caller.HasOldPassword(rules) ? AccountPermissions.None : call.Caller.PermissionsBy(rules);
+        AccountPermissions granted = call.Caller.HasOldPassword(rules) ? AccountPermissions.None : call.Caller.PermissionsBy(rules, host.Time);
         if (!view.MayRead(query.Keys) || !granted.IsAuthenticated)
         {
             call.Audit?.Write(ProblemType.Forbidden.Name);

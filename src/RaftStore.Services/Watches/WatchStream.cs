@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using DotNext.Threading;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Node.Runtime;
@@ -18,7 +19,7 @@ internal sealed class WatchStream : IDisposable
     /// <summary>An idle watch keeps a list for at most this many messages. Otherwise one burst would leave every watch with a long, empty list.</summary>
     private const int MaxIdleCapacity = 16;
 
-    private readonly NodeHost _host;
+    private readonly ReplicaHost _host;
     private readonly WatchHub _hub;
     private readonly WatchGroup _group;
     private readonly Caller _caller;
@@ -43,7 +44,7 @@ internal sealed class WatchStream : IDisposable
     /// <param name="view">The node's latest state.</param>
     /// <param name="caller">The caller, who must have permission to read the keys. The stream ends if the caller loses read permission.</param>
     /// <param name="permit">The permit that counts this watch against the client's limit.</param>
-    public WatchStream(NodeHost host, WatchHub hub, WatchQuery query, long after, KvView view, Caller caller, IDisposable permit)
+    public WatchStream(ReplicaHost host, WatchHub hub, WatchQuery query, long after, KvView view, Caller caller, IDisposable permit)
     {
         _caller = caller;
         _watchPermit = permit;
@@ -51,7 +52,7 @@ internal sealed class WatchStream : IDisposable
         _host = host;
         _hub = hub;
         _member = new LinkedListNode<WatchStream>(this);
-        _timer = TimeProvider.System.CreateTimer(Signal, this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _timer = host.Time.CreateTimer(Signal, this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _group = hub.Join(query, view);
         _stallsAtStart = hub.Stalls;
         _revisionLeadAtStart = RevisionLead(view);
@@ -80,9 +81,9 @@ internal sealed class WatchStream : IDisposable
     /// this watch as a separate consumer.</summary>
     public object? MemoryOwner { get; set; }
 
-    /// <summary>A semaphore shared by the watches that write to one response; null if this watch has the response to itself. Only the watch that holds it asks
+    /// <summary>A lock shared by the watches that write to one response; null if this watch has the response to itself. Only the watch that holds it asks
     /// for a permit. The others could not send their messages anyway, so they leave them in the backlog.</summary>
-    public SemaphoreSlim? Turn { get; set; }
+    public AsyncExclusiveLock? Turn { get; set; }
 
     /// <summary>True if the last messages came from history, and count against <see cref="MemoryBudget.Watches"/>. New changes count against
     /// <see cref="MemoryBudget.Responses"/> instead, so that they never wait behind watches that catch up.</summary>
@@ -289,15 +290,25 @@ internal sealed class WatchStream : IDisposable
     [MemberNotNullWhen(true, nameof(_permit))]
     private bool TryReserve(long bytes)
     {
-        _hasTurn = _hasTurn || Turn is null || Turn.Wait(0);
+        _hasTurn = _hasTurn || Turn is null || Turn.TryAcquire();
         _permit ??= _hasTurn ? Memory.TryAcquire(MemoryOwner ?? this, bytes) : null;
         return _permit is not null;
     }
 
     private async Task ReserveAsync(long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        _hasTurn = Turn is null || await Turn.WaitAsync(timeout, cancellationToken);
-        _permit = _hasTurn ? await Memory.AcquireAsync(MemoryOwner ?? this, bytes, timeout, cancellationToken) : null;
+        using CancellationTokenSource timer = new(timeout, _host.Time);
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timer.Token);
+        try
+        {
+            await (Turn?.AcquireAsync(end.Token) ?? default);
+            _hasTurn = true;
+            _permit = await Memory.AcquireAsync(MemoryOwner ?? this, bytes, Timeout.InfiniteTimeSpan, end.Token);
+        }
+        catch (OperationCanceledException)
+        {
+            // The caller tells a timeout from a cancellation.
+        }
     }
 
     private void ReleasePermit()
@@ -316,7 +327,7 @@ internal sealed class WatchStream : IDisposable
     /// watch is about to return.</param>
     private void CheckPermissions(KvView? view)
     {
-        if (_caller.HasExpired)
+        if (_caller.HasExpired(_host.Time))
         {
             throw new AccessDeniedException(isAuthenticated: false);
         }
@@ -326,7 +337,7 @@ internal sealed class WatchStream : IDisposable
             return;
         }
 
-        AccountPermissions granted = _caller.PermissionsBy(rules);
+        AccountPermissions granted = _caller.PermissionsBy(rules, _host.Time);
         if (!granted.MayRead(Query.Keys))
         {
             throw new AccessDeniedException(granted.IsAuthenticated);

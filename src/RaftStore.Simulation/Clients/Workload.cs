@@ -14,7 +14,6 @@ internal sealed class Workload
     public const string LastingKey = "lasting";
 
     private const int MaxKeys = 8;
-    private const int Watchers = 3;
     private const int ClientsPerMachine = 2;
     private const int GreedyConnections = 10;
     private static readonly string[] Keys = [.. Enumerable.Range(0, MaxKeys).Select(number => string.Create(CultureInfo.InvariantCulture, $"key{number}"))];
@@ -24,7 +23,6 @@ internal sealed class Workload
     private readonly RandomStream _random;
     private readonly List<SimulatedClient> _clients = [];
     private readonly List<WaitingClients> _waiting = [];
-    private readonly SimulatedWatcher[] _watchers;
     private readonly QuotaWorkload _quotas;
     private readonly HistoricalReadChecker _past = new();
     private long _values;
@@ -38,7 +36,6 @@ internal sealed class Workload
         _random = new RandomStream(world.Seed, "workload");
         Coordination = new CoordinationWorkload(world);
         _quotas = new QuotaWorkload(world.Seed);
-        _watchers = [.. Enumerable.Range(0, Watchers).Select(number => new SimulatedWatcher(world, invariants, number))];
     }
 
     public ClusterInvariants Invariants { get; }
@@ -111,14 +108,9 @@ internal sealed class Workload
         machine.ScheduleLoop(0);
     }
 
-    /// <summary>Lets the watchers read, then delivers the machine's responses to the waiting clients, in request order.</summary>
+    /// <summary>Delivers the machine's responses to the waiting clients, in request order.</summary>
     public void AfterIteration(SimulatedMachine machine)
     {
-        foreach (SimulatedWatcher watcher in _watchers)
-        {
-            watcher.AfterIteration(machine);
-        }
-
         if (machine.Number >= _waiting.Count)
         {
             return;
@@ -232,9 +224,6 @@ internal sealed class Workload
     public SimulatedRequest LastWrite() => SimulatedRequest.Put(KeyName(_random.Below(MaxKeys)), NextValue());
 
     public SimulatedRequest LastRead() => SimulatedRequest.Read(KeyName(_random.Below(MaxKeys)));
-
-    /// <summary>Makes every watcher read its remaining changes. Call this method only after the cluster has converged.</summary>
-    public void FinishWatches() => Array.ForEach(_watchers, watcher => watcher.Finish(_world.Present[0]));
 
     /// <summary>Checks the responses that clients received.</summary>
     public void CheckHistory()

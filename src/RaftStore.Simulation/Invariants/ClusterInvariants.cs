@@ -2,6 +2,7 @@ using RaftStore.Node.Codec;
 using RaftStore.Node.Messages;
 using RaftStore.Raft.Core;
 using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
@@ -31,7 +32,9 @@ internal sealed class ClusterInvariants
         _messages = new MessageInvariants(this);
         _resends = new ResendInvariants(world, this);
         _configurations = new ConfigurationInvariants(world, this);
-        Model = new ModelInvariants(this);
+
+        // The cost of a request is an estimate, and its entry also drops old history.
+        Model = new ModelInvariants(this) { Reference = world.Profile.Services is null ? null : new ReferenceStore(4 * ServiceProfile.MaxRequestCost) };
         _logs = new LogInvariants(this, _configurations, Model);
         _durability = new DurabilityInvariants(world, _configurations);
     }

@@ -20,6 +20,9 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
     /// <summary>The last entry that is known to be committed.</summary>
     public long Index => _entries.Count - 1;
 
+    /// <summary>Replaces the model in a run with services; otherwise null.</summary>
+    public ReferenceStore? Reference { get; init; }
+
     public ModelKeyspace Keys => _store.Keys;
 
     /// <summary>A real store that applies the changes to settings, because the model does not support them. The store is created lazily, so that an exception
@@ -32,6 +35,12 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
     /// <summary>Called once for each committed batch, in order.</summary>
     public void Commit(EntryBatch batch)
     {
+        if (Reference is not null)
+        {
+            Reference.Commit(batch);
+            return;
+        }
+
         SimAssert.That(batch.FirstIndex == Index + 1, $"{batch} is committed, but the model has entries up to {Index}");
         foreach (Entry entry in batch)
         {
@@ -46,7 +55,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         }
     }
 
-    /// <summary>Compares a state with the model if both are at the same index. This method does not compare keys, because the watchers check them.</summary>
+    /// <summary>Compares a state with the model if both are at the same index. It leaves out the keys, because <see cref="HistoryInvariants"/> does.</summary>
     public void CheckState(NodeId id, KvView view)
     {
         if (view.AppliedIndex != Index)

@@ -15,8 +15,8 @@ namespace RaftStore.Simulation.Invariants;
 /// counter with the objects that it counts. Recounting reveals leaks and double counting long before a counter reaches its limit.</summary>
 internal static class ResourceLimitInvariants
 {
-    /// <summary>The maximum number of bytes that may wait to be written to the log. The limit is the combined size of the active segment, all recycled segments
-    /// and one extra segment.</summary>
+    /// <summary>The maximum number of bytes that may wait to be written to the log, in a run without hostile clients. The limit is the combined size of the
+    /// active segment, all recycled segments and one extra segment.</summary>
     private static readonly long MaxLogBytes = (SimulatedMachine.Wal.MaxRecycledSegments + 2) * SimulatedMachine.Wal.SegmentBytes;
 
     /// <summary>Called after an iteration of a machine's event loop.</summary>
@@ -25,7 +25,7 @@ internal static class ResourceLimitInvariants
         Replica replica = machine.Replica!;
         CheckCore(machine.Id, replica.Core);
         CheckInput(machine.Id, replica.InputQueueStats, replica.EventLoopStats, replica.Options);
-        CheckLoop(machine.Id, replica.EventLoopStats);
+        CheckLoop(machine.Id, replica.EventLoopStats, machine.Host?.Budget.UnappliedBytes ?? MaxLogBytes);
         Check(machine.Id, "waiting snapshot chunks", replica.SnapshotWorker.WaitingChunks, SnapshotWorker.MaxChunks);
         foreach (Progress follower in replica.Core.Followers)
         {
@@ -91,12 +91,12 @@ internal static class ResourceLimitInvariants
         SimAssert.That(loop.Writes > 0 || input.HeldBytes == 0, $"{id} holds {input.HeldBytes} bytes of commands, but no write waits");
     }
 
-    private static void CheckLoop(NodeId id, EventLoopStats loop)
+    private static void CheckLoop(NodeId id, EventLoopStats loop, long maxLogBytes)
     {
         Check(id, "groups of confirmed reads", loop.ConfirmedGroups, ReadPath.MaxConfirmedGroups);
         Check(id, "requests to other members", loop.PendingRpcs, PeerRpc.MaxPending);
         Check(id, "senders of forwarded writes", loop.ForwardSenders, ForwardDeduplicator.MaxSenders);
-        Check(id, "bytes waiting to be logged", loop.LogBytes, MaxLogBytes);
+        Check(id, "bytes waiting to be logged", loop.LogBytes, maxLogBytes);
         Check(id, "messages waiting for the disk", loop.HeldMessages, HeldMessages.MaxCount);
     }
 

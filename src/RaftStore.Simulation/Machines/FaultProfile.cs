@@ -82,7 +82,16 @@ public sealed record FaultProfile
     /// <summary>The lowest concurrency limit of fair queuing, in seats; 0 for a run without fair queuing and without a greedy client.</summary>
     public int MinSeats { get; init; }
 
-    /// <summary>The fault profile of a seed.</summary>
+    /// <summary>The services and their clients; null in a run whose clients use the replicas directly.</summary>
+    public ServiceProfile? Services { get; init; }
+
+    /// <summary>False if only clients and slow disks may disturb the cluster.</summary>
+    internal bool HasMachineFaults => Services?.HasMachineFaults != false;
+
+    /// <summary>The fault profile of a seed. One seed in seven runs the services.</summary>
+    public static FaultProfile Of(ulong seed) => seed % 28 is 7 or 8 or 11 or 26 ? ServiceProfile.AddTo(Draw(seed), seed) : Draw(seed);
+
+    /// <summary>The fault profile of a seed, for a run without services.</summary>
     public static FaultProfile Draw(ulong seed)
     {
         RandomStream random = new(seed, "fault profile");

@@ -98,6 +98,9 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>The process's fair queuing; null while the machine is down, and in runs without fair queuing.</summary>
     public SimulatedAdmission? Admission { get; private set; }
 
+    /// <summary>The process's services; null while the machine is down, and in runs without services.</summary>
+    public SimulatedHost? Host { get; private set; }
+
     /// <summary>The leader priority for the next start; null to let the seed decide.</summary>
     public int? LeaderPriority { get; set; }
 
@@ -118,7 +121,19 @@ internal sealed class SimulatedMachine : IPeerTransport
     public int Incarnation { get; private set; }
 
     /// <summary>The machine's own monotonic clock, in milliseconds.</summary>
-    public long NowMs => 1_000_000L * Number + (_world.Events.NowUs * _clockPercent / 100 / 1000);
+    public long NowMs => NowUs / 1000;
+
+    /// <summary>The machine's own monotonic clock, in microseconds.</summary>
+    public long NowUs => (1_000_000_000L * Number) + (_world.Events.NowUs * _clockPercent / 100);
+
+    /// <summary>How far the machine's time of day is ahead, in milliseconds.</summary>
+    public long TimeOfDayOffsetMs { get; set; }
+
+    /// <summary>The machine's time of day, which may step.</summary>
+    public DateTimeOffset TimeOfDay => DateTimeOffset.UnixEpoch.AddYears(50).AddMilliseconds(_world.Events.NowMs + TimeOfDayOffsetMs);
+
+    /// <summary>How long it takes until this machine's clock has advanced by some microseconds.</summary>
+    public long ToWorldUs(long durationUs) => ((durationUs * 100) + _clockPercent - 1) / _clockPercent;
 
     public void WriteFirstIdentity(NodeIdentity identity)
     {
@@ -289,13 +304,15 @@ internal sealed class SimulatedMachine : IPeerTransport
             LogReserveBytes = 32 << 10,
             MemoryQuotaBytes = MemoryQuotaBytes,
         };
-        Replica = new Replica(options, recovered.Start, this);
+        Host = _world.Profile.Services is null ? null : new SimulatedHost(_world, this);
+        Replica = new Replica(Host?.Adapt(options) ?? options, recovered.Start, this);
+        Host?.OnStarted(identity, Replica);
         Admission = _world.Profile.MinSeats > 0 ? new SimulatedAdmission(_world, this) : null;
     }
 
     // In a third of the runs, each machine gets a random leader priority of -1, 0 or 1. A machine keeps its priority across restarts.
-    private int DrawPriority()
-        => new RandomStream(_world.Seed, "priorities").OneIn(3) ? new RandomStream(_world.Seed, $"priority of {Name}").Below(3) - 1 : 0;
+    private int DrawPriority() => _world.Profile.HasMachineFaults && new RandomStream(_world.Seed, "priorities").OneIn(3)
+        ? new RandomStream(_world.Seed, $"priority of {Name}").Below(3) - 1 : 0;
 
     private void End()
     {
@@ -303,6 +320,8 @@ internal sealed class SimulatedMachine : IPeerTransport
         Replica = null;
         Admission?.Dispose();
         Admission = null;
+        Host?.Dispose();
+        Host = null;
         _workers.End();
         _wal?.Dispose();
         _wal = null;

@@ -13,7 +13,7 @@ public abstract class VirtualTimeProvider : TimeProvider
     public abstract void After(long delayUs, Action action);
 
     /// <inheritdoc/>
-    public sealed override DateTimeOffset GetUtcNow() => DateTimeOffset.UnixEpoch.AddSeconds(1).AddMicroseconds(GetTimestamp());
+    public override DateTimeOffset GetUtcNow() => DateTimeOffset.UnixEpoch.AddSeconds(1).AddMicroseconds(GetTimestamp());
 
     /// <inheritdoc/>
     public sealed override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
@@ -41,7 +41,7 @@ public abstract class VirtualTimeProvider : TimeProvider
             {
                 if (generation == _generation)
                 {
-                    Change(period, period);
+                    Change(period > TimeSpan.Zero ? period : Timeout.InfiniteTimeSpan, period);
                     callback();
                 }
             }

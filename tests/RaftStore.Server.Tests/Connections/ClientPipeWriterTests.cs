@@ -96,7 +96,7 @@ public sealed class ClientPipeWriterTests
             InitialMembers = [],
             Advertise = "",
             PeerAdvertise = "",
-        });
+        }, TimeProvider.System);
 
         public Client(MemoryLimiter unread, byte address)
         {

@@ -15,7 +15,7 @@ public sealed class LeaseRenewalBatcherTests
         List<long[]> batches = [];
         List<Task<ChangeOutcome>> renewals = [];
         LeaseRenewalBatcher? batcher = null;
-        batcher = new(ids =>
+        batcher = new(TimeProvider.System, ids =>
         {
             batches.Add(ids);
             if (batches.Count == 1)

@@ -16,7 +16,7 @@ public sealed class PasswordHashingTests : IDisposable
     private readonly LineLogger _log = new();
     private readonly PasswordHashing _passwords;
 
-    public PasswordHashingTests() => _passwords = new(new Logger<PasswordHashing>(_log), _hasher, new ManualTime());
+    public PasswordHashingTests() => _passwords = new(new Logger<PasswordHashing>(_log), new ManualTime(), _hasher);
 
     public void Dispose()
     {

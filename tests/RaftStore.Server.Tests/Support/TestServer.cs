@@ -108,7 +108,7 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
     protected override void ConfigureWebHost(IWebHostBuilder builder)
     {
         builder.ConfigureServices(services => services
-            .Replace(ServiceDescriptor.Singleton(provider => new PasswordHashing(provider.GetRequiredService<ILogger<PasswordHashing>>(),
+            .Replace(ServiceDescriptor.Singleton(provider => new PasswordHashing(provider.GetRequiredService<ILogger<PasswordHashing>>(), TimeProvider.System,
                 new PasswordHasher<string>(Options.Create(new PasswordHasherOptions { IterationCount = 1000 })))))
             .Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromSeconds(5)));
 

@@ -83,7 +83,7 @@ internal sealed class EtcdErrorFormat : IErrorFormat
     /// Debian's etcd package adds.</summary>
     public static void WriteStreamEnd(HttpResponse response, Status status) => WriteJson(response, status, json =>
     {
-        int httpStatus = EtcdErrors.HttpStatus(status.StatusCode);
+        int httpStatus = HttpStatus(status.StatusCode);
         json.WriteStartObject("error"u8);
         json.WriteNumber("grpc_code"u8, (int)status.StatusCode);
         json.WriteNumber("http_code"u8, httpStatus);
@@ -106,7 +106,7 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         response.HttpContext.Items[JsonError] = status;
         if (!response.HasStarted)
         {
-            response.StatusCode = EtcdErrors.HttpStatus(status.StatusCode);
+            response.StatusCode = HttpStatus(status.StatusCode);
             response.ContentType = MediaTypes.Json;
         }
 
@@ -119,6 +119,23 @@ internal sealed class EtcdErrorFormat : IErrorFormat
 
         response.BodyWriter.Write("\n"u8);
     }
+
+    /// <summary>The HTTP status that etcd's JSON gateway uses for a gRPC code.</summary>
+    private static int HttpStatus(StatusCode code) => code switch
+    {
+        StatusCode.OK => StatusCodes.Status200OK,
+        StatusCode.InvalidArgument or StatusCode.FailedPrecondition or StatusCode.OutOfRange => StatusCodes.Status400BadRequest,
+        StatusCode.Unauthenticated => StatusCodes.Status401Unauthorized,
+        StatusCode.PermissionDenied => StatusCodes.Status403Forbidden,
+        StatusCode.NotFound => StatusCodes.Status404NotFound,
+        StatusCode.Cancelled => StatusCodes.Status408RequestTimeout,
+        StatusCode.AlreadyExists or StatusCode.Aborted => StatusCodes.Status409Conflict,
+        StatusCode.ResourceExhausted => StatusCodes.Status429TooManyRequests,
+        StatusCode.Unimplemented => StatusCodes.Status501NotImplemented,
+        StatusCode.Unavailable => StatusCodes.Status503ServiceUnavailable,
+        StatusCode.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
+        _ => StatusCodes.Status500InternalServerError,
+    };
 
     private static string OutcomeOf(Status status) => status.StatusCode == StatusCode.PermissionDenied ? ProblemType.Forbidden.Name
         : status.StatusCode == StatusCode.Unauthenticated || status.Detail == EtcdErrors.WrongPassword().Status.Detail ? ProblemType.Unauthenticated.Name

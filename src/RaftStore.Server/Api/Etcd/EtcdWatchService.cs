@@ -5,12 +5,14 @@ using RaftStore.Services.Watches;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Watch</c>.</summary>
-internal sealed class EtcdWatchService(NodeService node, KvService store, WatchService watches, MessageMemoryLimiter memory, ServerSettings settings)
+internal sealed class EtcdWatchService(NodeService node, KvService store, WatchService watches, ServerSettings settings)
 {
     /// <summary>Serves a stream of watches until the client ends it.</summary>
     public async Task WatchAsync(EtcdCall call, IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<WatchResponse> responses)
     {
-        await using WatchSession session = new(node, store, watches, call, memory, TimeSpan.FromMilliseconds(settings.EtcdProgressMs), responses);
+        // Only a gRPC call has the Http property.
+        WatchCall watchCall = new(call.Service, call.MemoryOwner ?? new object(), IsGrpc: call.Http is not null, call.Cancelled);
+        await using WatchSession session = new(node.Host, store, watches, settings, watchCall, responses);
         await session.RunAsync(requests);
     }
 }

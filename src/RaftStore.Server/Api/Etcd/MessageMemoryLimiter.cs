@@ -128,10 +128,6 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
         return true;
     }
 
-    /// <summary>Waits until there is enough memory to send past changes. Dispose of the permit when the client has read the response.</summary>
-    public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
-        ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
-
     /// <summary>True if the call changed the store. If an error occurs after a write, the error message must say that the write was still applied.</summary>
     private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
         || (response is TxnResponse { Responses: { } parts }

@@ -1,6 +1,10 @@
+using System.Globalization;
+using System.Net;
 using Grpc.Core;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Api.Etcd;
+namespace RaftStore.Services.Etcd;
 
 /// <summary>Errors with etcd's codes and messages. The messages must match exactly, because clients compare them.</summary>
 internal static class EtcdErrors
@@ -71,7 +75,7 @@ internal static class EtcdErrors
     public static RpcException Invalid(string message) => Of(StatusCode.InvalidArgument, message);
 
     /// <summary>An error with the gRPC code Unknown, which etcd returns for locks and elections.</summary>
-    public static RpcException Unknown(string message) => new(new Status(StatusCode.Unknown, message));
+    public static RpcException Unknown(string message) => new(new Grpc.Core.Status(StatusCode.Unknown, message));
 
     /// <summary>The error for a caller without permission for a key.</summary>
     public static RpcException Of(AccessDeniedException denied) =>
@@ -114,31 +118,14 @@ internal static class EtcdErrors
             _ when type == ProblemType.AuthConflict => (StatusCode.InvalidArgument, "invalid auth management"),
             _ when type == ProblemType.Forbidden => (StatusCode.PermissionDenied, "permission denied"),
             _ when type == ProblemType.Diverged => (StatusCode.DataLoss, "corrupt cluster"),
-            _ when type.Status == StatusCodes.Status503ServiceUnavailable => (StatusCode.Unavailable, problem.Detail),
-            _ when type.Status == StatusCodes.Status500InternalServerError => (StatusCode.Internal, problem.Detail),
+            _ when type.Status == (int)HttpStatusCode.ServiceUnavailable => (StatusCode.Unavailable, problem.Detail),
+            _ when type.Status == (int)HttpStatusCode.InternalServerError => (StatusCode.Internal, problem.Detail),
             _ => (StatusCode.FailedPrecondition, problem.Detail),
         };
         return Of(code, message);
     }
 
-    /// <summary>The HTTP status that etcd's JSON gateway uses for a gRPC code.</summary>
-    public static int HttpStatus(StatusCode code) => code switch
-    {
-        StatusCode.OK => StatusCodes.Status200OK,
-        StatusCode.InvalidArgument or StatusCode.FailedPrecondition or StatusCode.OutOfRange => StatusCodes.Status400BadRequest,
-        StatusCode.Unauthenticated => StatusCodes.Status401Unauthorized,
-        StatusCode.PermissionDenied => StatusCodes.Status403Forbidden,
-        StatusCode.NotFound => StatusCodes.Status404NotFound,
-        StatusCode.Cancelled => StatusCodes.Status408RequestTimeout,
-        StatusCode.AlreadyExists or StatusCode.Aborted => StatusCodes.Status409Conflict,
-        StatusCode.ResourceExhausted => StatusCodes.Status429TooManyRequests,
-        StatusCode.Unimplemented => StatusCodes.Status501NotImplemented,
-        StatusCode.Unavailable => StatusCodes.Status503ServiceUnavailable,
-        StatusCode.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
-        _ => StatusCodes.Status500InternalServerError,
-    };
-
     private static Metadata.Entry Pushback(Problem problem) => new(PushbackKey, (problem.RetryAfterSeconds * 1000).ToString(CultureInfo.InvariantCulture));
 
-    private static RpcException Of(StatusCode code, string message) => new(new Status(code, "etcdserver: " + message));
+    private static RpcException Of(StatusCode code, string message) => new(new Grpc.Core.Status(code, "etcdserver: " + message));
 }

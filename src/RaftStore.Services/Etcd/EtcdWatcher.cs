@@ -3,7 +3,7 @@ using RaftStore.Kv;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Watches;
 
-namespace RaftStore.Server.Api.Etcd;
+namespace RaftStore.Services.Etcd;
 
 /// <summary>One of the watches that share a <see cref="WatchSession"/>.</summary>
 internal sealed class EtcdWatcher : IDisposable
@@ -50,6 +50,9 @@ internal sealed class EtcdWatcher : IDisposable
 
     /// <summary>The source of the watch's events.</summary>
     public WatchStream Stream { get; }
+
+    /// <summary>The messages that have been read from the stream, but not sent yet.</summary>
+    public List<WatchMessage> Unsent { get; } = [];
 
     /// <summary>Cancelled when the watch ends.</summary>
     public CancellationToken Ended { get; }

@@ -1,22 +1,29 @@
 using RaftStore.Etcd;
 using RaftStore.Kv;
+using RaftStore.Services.Status;
 
-namespace RaftStore.Server.Api.Etcd;
+namespace RaftStore.Services.Etcd;
 
 /// <summary>Converts between the store's types and etcd's messages.</summary>
 internal static class EtcdMessages
 {
     /// <summary>The header of a response that refers to a revision.</summary>
-    public static ResponseHeader HeaderAt(this NodeService node, long revision) => new()
+    public static ResponseHeader HeaderAt(this ReplicaHost host, long revision) => new()
     {
-        ClusterId = node.Cluster.Value,
-        MemberId = node.Id.Value,
+        ClusterId = host.Cluster.Value,
+        MemberId = host.Id.Value,
         Revision = revision,
-        RaftTerm = (ulong)node.Status.Term,
+        RaftTerm = (ulong)host.StartedReplica.Status.Term,
     };
 
     /// <summary>The header of a response that refers to this node's latest revision.</summary>
-    public static ResponseHeader Header(this NodeService node) => node.HeaderAt(node.View?.Revision ?? 0);
+    public static ResponseHeader Header(this ReplicaHost host) => host.HeaderAt(host.Replica?.View?.Revision ?? 0);
+
+    /// <inheritdoc cref="HeaderAt(ReplicaHost, long)"/>
+    public static ResponseHeader HeaderAt(this NodeService node, long revision) => node.Host.HeaderAt(revision);
+
+    /// <inheritdoc cref="Header(ReplicaHost)"/>
+    public static ResponseHeader Header(this NodeService node) => node.Host.Header();
 
     /// <summary>The message for an item.</summary>
     public static KeyValue ToMessage(this in KvItem item) => new()

@@ -1,16 +1,18 @@
 using System.Runtime.ExceptionServices;
+using DotNext.Threading;
 using Grpc.Core;
+using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Node.Watches;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
 using RaftStore.Services.Watches;
 
-namespace RaftStore.Server.Api.Etcd;
+namespace RaftStore.Services.Etcd;
 
 /// <summary>One gRPC stream of watches. Each watch reads its changes in its own task; a lock serializes their responses.</summary>
-/// <param name="progressInterval">The interval of progress notifications, for watches that ask for them.</param>
 internal sealed class WatchSession(
-    NodeService node, KvService store, WatchService watches, EtcdCall call, MessageMemoryLimiter memory, TimeSpan progressInterval,
-    IServerStreamWriter<WatchResponse> responses)
+    ReplicaHost host, KvService store, WatchService watches, ServerSettings settings, WatchCall call, IServerStreamWriter<WatchResponse> responses)
     : IAsyncDisposable
 {
     /// <summary>The watch id in responses that concern either no watch or all watches.</summary>
@@ -42,10 +44,10 @@ internal sealed class WatchSession(
     private readonly CancellationTokenSource _end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
 
     /// <summary>Guards the response stream and the set of watches.</summary>
-    private readonly SemaphoreSlim _sendLock = new(1, 1);
+    private readonly AsyncExclusiveLock _sendLock = new();
 
     /// <inheritdoc cref="WatchStream.Turn"/>
-    private readonly SemaphoreSlim _turn = new(1, 1);
+    private readonly AsyncExclusiveLock _turn = new();
 
     private readonly Dictionary<long, EtcdWatcher> _watches = [];
 
@@ -53,13 +55,17 @@ internal sealed class WatchSession(
     private readonly HashSet<long> _compacted = [];
 
     private readonly List<Task> _tasks = [];
-    private readonly object _memoryOwner = call.MemoryOwner ?? new object();
     private long _nextId;
     private int _progressRequests;
 
     /// <summary>The highest revision from which the client may resume one of its watches.</summary>
     private long _sentRevision;
     private volatile ExceptionDispatchInfo? _failure;
+
+    /// <summary>The open watches, for the simulator's checks. Not thread-safe.</summary>
+    internal IReadOnlyCollection<EtcdWatcher> Watches => _watches.Values;
+
+    private bool IsLeaderless => host.StartedReplica.Status.IsLeaderless;
 
     /// <summary>Handles the client's requests until it disconnects.</summary>
     /// <exception cref="RpcException">This node cannot serve the stream any more.</exception>
@@ -68,7 +74,7 @@ internal sealed class WatchSession(
         if (call.Service.Caller.Refusal is { } unauthenticated)
         {
             _failure = ExceptionDispatchInfo.Capture(EtcdErrors.Of(unauthenticated));
-            _end.CancelAfter(UnauthenticatedLifetime);
+            _tasks.Add(EndLaterAsync());
         }
 
         try
@@ -86,11 +92,17 @@ internal sealed class WatchSession(
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await _end.CancelAsync();
-        await Task.WhenAll(_tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _end.Cancel();
+        await Task.WhenAll(_tasks).SuppressThrowing();
         _sendLock.Dispose();
         _turn.Dispose();
         _end.Dispose();
+    }
+
+    private async Task EndLaterAsync()
+    {
+        await Task.Delay(UnauthenticatedLifetime, host.Time, _end.Token);
+        _end.Cancel();
     }
 
     private async Task ServeAsync(IAsyncStreamReader<WatchRequest> requests)
@@ -118,7 +130,7 @@ internal sealed class WatchSession(
         }
 
         // The client has half-closed the stream, and keeps reading.
-        await Task.Delay(Timeout.Infinite, _end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await host.DelayAsync(Timeout.Infinite, _end.Token).SuppressThrowing();
     }
 
     private async Task CreateAsync(WatchCreateRequest request)
@@ -169,12 +181,12 @@ internal sealed class WatchSession(
         long after = startRevision - 1;
         if (startRevision == 0)
         {
-            if (!node.Status.IsLeaderless)
+            if (!IsLeaderless)
             {
-                await node.ConfirmReadAsync(ConfirmTimeoutMs);
+                await host.StartedReplica.ConfirmReadAsync(host.Clock.NowMs + ConfirmTimeoutMs);
             }
 
-            after = node.Header().Revision;
+            after = host.Header().Revision;
         }
 
         return await watches.WatchAsync(call.Service, query, after);
@@ -188,7 +200,7 @@ internal sealed class WatchSession(
     /// dispose of the <see cref="WatchStream"/>.</param>
     private async Task AddAsync(WatchCreateRequest request, WatchStream? stream)
     {
-        await _sendLock.WaitAsync(_end.Token);
+        await _sendLock.AcquireAsync(_end.Token);
         try
         {
             if (request.WatchId != 0 && IsInUse(request.WatchId))
@@ -199,21 +211,21 @@ internal sealed class WatchSession(
             }
 
             long id = request.WatchId != 0 ? request.WatchId : FreeId();
-            ResponseHeader header = request.StartRevision == 0 && stream is not null ? node.HeaderAt(stream.Revision) : node.Header();
+            ResponseHeader header = request.StartRevision == 0 && stream is not null ? host.HeaderAt(stream.Revision) : host.Header();
             _sentRevision = Math.Max(_sentRevision, header.Revision);
             await responses.WriteAsync(new WatchResponse { Header = header, WatchId = id, Created = true }, _end.Token);
             if (stream is null)
             {
                 KeepId(id);
-                await responses.WriteAsync(
-                    new WatchResponse { Header = header, WatchId = id, Canceled = true, CompactRevision = node.View!.WatchableRevision }, _end.Token);
+                long watchable = host.StartedReplica.View!.WatchableRevision;
+                await responses.WriteAsync(new WatchResponse { Header = header, WatchId = id, Canceled = true, CompactRevision = watchable }, _end.Token);
                 return;
             }
 
             // When a watch starts at a past revision, etcd's clients expect all the past changes in one response.
             stream.PieceBytes = MaxHistoryBytes;
             stream.NeedsLeader = false;
-            stream.MemoryOwner = _memoryOwner;
+            stream.MemoryOwner = call.MemoryOwner;
             stream.Turn = _turn;
             EtcdWatcher watch = new(id, request, stream, header.Revision, _end.Token);
             _watches.Add(id, watch);
@@ -246,25 +258,25 @@ internal sealed class WatchSession(
     }
 
     private WatchResponse Refusal(string reason) =>
-        new() { Header = node.Header(), WatchId = NoWatch, Created = true, Canceled = true, CancelReason = reason };
+        new() { Header = host.Header(), WatchId = NoWatch, Created = true, Canceled = true, CancelReason = reason };
 
     private async Task FollowAsync(EtcdWatcher watch)
     {
         try
         {
-            List<WatchMessage> messages = [];
+            List<WatchMessage> messages = watch.Unsent;
+            TimeSpan timeout = watch.Request.ProgressNotify ? TimeSpan.FromMilliseconds(settings.EtcdProgressMs) : LongTime;
             while (watch.Stream.ResumeAt == 0)
             {
                 messages.Clear();
-                await watch.Stream.ReadAsync(messages, watch.Request.ProgressNotify ? progressInterval : LongTime, watch.Ended);
+                await watch.Stream.ReadAsync(messages, timeout, watch.Ended);
                 long revision = watch.Stream.Revision;
                 if (messages.Count > 0)
                 {
-                    // The call.Http property is set for gRPC streams, and is null for JSON streams.
-                    foreach ((WatchResponse response, long last, long bytes) in watch.ToResponses(messages, isEncoded: call.Http is not null))
+                    foreach ((WatchResponse response, long last, long bytes) in watch.ToResponses(messages, isEncoded: call.IsGrpc))
                     {
                         // For new changes, the watch already holds a permit for the response.
-                        await SendAsync(response with { Header = node.HeaderAt(last) }, watch, watch.Stream.ReadsHistory ? bytes : 0);
+                        await SendAsync(response with { Header = host.HeaderAt(last) }, watch, watch.Stream.ReadsHistory ? bytes : 0);
                     }
                 }
                 else if (watch.Stream.IsStalled)
@@ -273,7 +285,7 @@ internal sealed class WatchSession(
                 }
                 else if (watch.Request.ProgressNotify && watch.Stream.ResumeAt == 0 && revision >= watch.Request.StartRevision)
                 {
-                    await SendAsync(new WatchResponse { Header = node.HeaderAt(revision), WatchId = watch.Id }, watch);
+                    await SendAsync(new WatchResponse { Header = host.HeaderAt(revision), WatchId = watch.Id }, watch);
                 }
             }
 
@@ -291,7 +303,7 @@ internal sealed class WatchSession(
         {
             // End the stream, or the client would mistake the lack of events for a lack of changes.
             _failure = ExceptionDispatchInfo.Capture(failure);
-            await _end.CancelAsync();
+            _end.Cancel();
         }
         finally
         {
@@ -317,17 +329,17 @@ internal sealed class WatchSession(
         long? requested = null;
         for (bool isSent = false; !isSent; pause = pause < MaxProgressDelay ? pause * ProgressBackoff : pause)
         {
-            await Task.Delay(pause, _end.Token);
+            await Task.Delay(pause, host.Time, _end.Token);
 
             // The read is linearizable while there is a leader, because the client may know of writes that this node has not applied yet. Read only once,
             // because the watches of a busy node may never be at the newest revision.
-            requested ??= (await store.ReadAsync(call.Service, new ReadConstraints(IsStale: node.Status.IsLeaderless))).View?.Revision;
+            requested ??= (await store.ReadAsync(call.Service, new ReadConstraints(IsStale: IsLeaderless))).View?.Revision;
             if (requested is not { } revision)
             {
                 continue;
             }
 
-            await _sendLock.WaitAsync(_end.Token);
+            await _sendLock.AcquireAsync(_end.Token);
             try
             {
                 // Clients resume after the revision of a notification. A revision below a watch's start or last event would make them repeat events.
@@ -335,7 +347,7 @@ internal sealed class WatchSession(
                 isSent = _watches.Values.All(watch => watch.Stream.IsHandled(revision));
                 if (isSent)
                 {
-                    await responses.WriteAsync(new WatchResponse { Header = node.HeaderAt(revision), WatchId = NoWatch }, _end.Token);
+                    await responses.WriteAsync(new WatchResponse { Header = host.HeaderAt(revision), WatchId = NoWatch }, _end.Token);
                 }
             }
             finally
@@ -347,7 +359,7 @@ internal sealed class WatchSession(
 
     private async Task EndAsync(long id, WatchResponse last)
     {
-        await _sendLock.WaitAsync(_end.Token);
+        await _sendLock.AcquireAsync(_end.Token);
         try
         {
             if (_watches.Remove(id, out EtcdWatcher? watch) || _compacted.Remove(id))
@@ -358,7 +370,7 @@ internal sealed class WatchSession(
                     KeepId(id);
                 }
 
-                await responses.WriteAsync(last with { Header = node.Header() }, _end.Token);
+                await responses.WriteAsync(last with { Header = host.Header() }, _end.Token);
             }
         }
         finally
@@ -372,10 +384,12 @@ internal sealed class WatchSession(
     /// <param name="bytes">The size of the response in the connection's buffer. The buffer's memory is held until the client has read the response.</param>
     private async Task SendAsync(WatchResponse response, EtcdWatcher? watch = null, long bytes = 0)
     {
-        await _sendLock.WaitAsync(watch?.Ended ?? _end.Token);
+        await _sendLock.AcquireAsync(watch?.Ended ?? _end.Token);
         try
         {
-            using IDisposable? permit = await memory.HoldForWatchAsync(_memoryOwner, bytes, watch?.Ended ?? _end.Token);
+            MemoryLimiter memory = host.Budget.Responses;
+            using IDisposable? permit = bytes <= MemoryBudget.FreeBytes ? null
+                : await memory.AcquireAsync(call.MemoryOwner, Math.Min(bytes, memory.MaxPermitBytes), Timeout.InfiniteTimeSpan, watch?.Ended ?? _end.Token);
             watch?.Ended.ThrowIfCancellationRequested();
             _sentRevision = Math.Max(_sentRevision, response.Header!.Revision);
             await responses.WriteAsync(response, _end.Token);

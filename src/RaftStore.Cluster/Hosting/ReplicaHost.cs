@@ -1,0 +1,97 @@
+using System.Security.Cryptography;
+using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Settings;
+using RaftStore.Node;
+using RaftStore.Node.Runtime;
+
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>What the services need from a node: its replica, its clock and its memory budget. <see cref="NodeHost"/> provides them on a real machine, and the
+/// simulator on a simulated one. Thread-safe.</summary>
+/// <param name="time">The source of all clocks and timers.</param>
+internal abstract class ReplicaHost(ServerSettings settings, TimeProvider time)
+{
+    /// <summary>The running waits for the loss of the leader, by their duration. Each caller uses one fixed duration.</summary>
+    private readonly Dictionary<int, Task> _leaderLosses = [];
+
+    private readonly int _electionTimeoutMs = settings.MinElectionTimeoutMs;
+
+    /// <summary>The source of all clocks and timers.</summary>
+    public TimeProvider Time { get; } = time;
+
+    /// <summary>The node's clock. All deadlines passed to the node refer to this clock.</summary>
+    public NodeClock Clock { get; } = new(time);
+
+    /// <summary>The time of day, in milliseconds since 1970. It may step, so use it only for the expiry of tokens and the like.</summary>
+    public long UnixTimeMs => Time.GetUtcNow().ToUnixTimeMilliseconds();
+
+    /// <summary>How the node's memory is divided.</summary>
+    public MemoryBudget Budget { get; } = new(settings.MaxMemoryBytes, time);
+
+    /// <summary>Cancelled when the server begins to shut down. Requests may still be in progress when this token is cancelled.</summary>
+    public abstract CancellationToken Stopping { get; }
+
+    /// <summary>The number of processors that the node may use.</summary>
+    public virtual int ProcessorCount => Environment.ProcessorCount;
+
+    /// <summary>The replica; null until the node has started.</summary>
+    public Replica? Replica => Started?.Replica;
+
+    /// <summary>The replica. Use this property only after the node has started.</summary>
+    /// <exception cref="InvalidOperationException">The node has not started.</exception>
+    public Replica StartedReplica => Replica ?? throw new InvalidOperationException("The node has not started.");
+
+    /// <summary>This node's id; none before the node has started.</summary>
+    public NodeId Id => Started?.Identity.Node ?? NodeId.None;
+
+    /// <summary>The cluster's id; none before the node has started.</summary>
+    public ClusterId Cluster => Started?.Identity.Cluster ?? ClusterId.None;
+
+    /// <summary>True if this node is a read replica; false before the node has started.</summary>
+    public bool IsReadReplica => Started is { Identity.IsReadReplica: true };
+
+    /// <summary>True if this read replica has not yet applied the entry that added it to the cluster. Until a new read replica has applied that entry, it must
+    /// not serve clients: its state may even lack the cluster's users.</summary>
+    public bool IsNewReadReplica => Started is { Identity: { IsReadReplica: true } identity } started
+        && started.Replica.Status.AppliedConfiguration is var applied && (ReferenceEquals(applied, identity.InitialMembers) || applied.NextId <= identity.Node);
+
+    /// <summary>True if this node has found no leader within an election timeout. A voter then campaigns. A read replica never does, so its time since the
+    /// start counts. A new read replica is left out, because it does not have the cluster's state yet.</summary>
+    public bool IsCutOff => Started is { Replica.Status: var status } started && (status.Role is RaftRole.PreCandidate or RaftRole.Candidate
+        || (IsReadReplica && !IsNewReadReplica && status.Leader.IsNone && Clock.NowMs - started.StartedMs >= _electionTimeoutMs));
+
+    /// <summary>The node; null until it has started.</summary>
+    protected abstract StartedNode? Started { get; }
+
+    /// <summary>Halts the node after a fatal error: from now on it applies nothing and sends nothing. Only the first fatal error is handled.</summary>
+    public abstract void Fail(Exception exception);
+
+    /// <summary>Fills a span with bytes that nobody can guess.</summary>
+    public virtual void FillRandom(Span<byte> bytes) => RandomNumberGenerator.Fill(bytes);
+
+    /// <summary>Waits for some milliseconds, or for <see cref="Timeout.Infinite"/>.</summary>
+    /// <exception cref="OperationCanceledException">The caller has cancelled.</exception>
+    public Task DelayAsync(int delayMs, CancellationToken cancellationToken = default) =>
+        Task.Delay(TimeSpan.FromMilliseconds(delayMs), Time, cancellationToken);
+
+    /// <summary>Completes when there has been no leader for the given time, or when the server begins to stop. All callers share one wait, because Kubernetes
+    /// alone opens about a hundred streams. Use this method only after the node has started.</summary>
+    public Task WhenLeaderIsLostAsync(int durationMs)
+    {
+        lock (_leaderLosses)
+        {
+            return _leaderLosses[durationMs] =
+                _leaderLosses.GetValueOrDefault(durationMs) is { IsCompleted: false } running ? running : WaitForLeaderLossAsync(durationMs);
+        }
+    }
+
+    private async Task WaitForLeaderLossAsync(int durationMs)
+    {
+        Replica replica = StartedReplica;
+        for (bool hasLeader = true; hasLeader;)
+        {
+            hasLeader = await replica.WaitUntilAsync(() => replica.Status.Leader.IsNone, isBackground: true, cancellationToken: Stopping)
+                && await replica.WaitUntilAsync(() => !replica.Status.Leader.IsNone, durationMs, cancellationToken: Stopping);
+        }
+    }
+}

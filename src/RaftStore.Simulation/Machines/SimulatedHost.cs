@@ -1,0 +1,146 @@
+using Microsoft.AspNetCore.Identity;
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Node.Runtime;
+using RaftStore.Services.Accounts;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Etcd;
+using RaftStore.Services.Fairness;
+using RaftStore.Services.Inspection;
+using RaftStore.Services.Keys;
+using RaftStore.Services.Leases;
+using RaftStore.Services.Limits;
+using RaftStore.Services.Locks;
+using RaftStore.Services.Watches;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Machines;
+
+/// <summary>The product's services in one simulated process. Only the hash function for passwords is replaced.</summary>
+internal sealed class SimulatedHost : ReplicaHost, IDisposable
+{
+    private readonly RandomStream _random;
+    private readonly VirtualScheduler _scheduler;
+    private readonly PasswordHashing _passwords;
+    private readonly ClientLimits _limits;
+    private readonly CancellationTokenSource _ended = new();
+    private StartedNode? _started;
+
+    public SimulatedHost(SimulatedWorld world, SimulatedMachine machine)
+        : this(world, machine, DrawSettings(new RandomStream(world.Seed, $"settings of {machine.Name}")), new MachineClock(machine))
+    {
+    }
+
+    private SimulatedHost(SimulatedWorld world, SimulatedMachine machine, ServerSettings settings, MachineClock clock)
+        : base(settings, clock)
+    {
+        (Machine, Settings, Ended) = (machine, settings, _ended.Token);
+        _random = new RandomStream(world.Seed, $"process {machine.Incarnation} of machine {machine.Number}");
+        _scheduler = new VirtualScheduler(clock, _random);
+        _passwords = new PasswordHashing(NullLogger<PasswordHashing>.Instance, clock, new CheapHasher(machine));
+
+        // Leave the clients only what a full store would, so that a few megabytes of traffic exhaust their memory.
+        Budget.ReportStore(Budget.MaxStoreBytes);
+        _limits = new ClientLimits(settings, clock);
+        Permissions = new Authorizer(this);
+        Authenticator = new Authenticator(this, Permissions, _passwords, settings);
+        Fairness = new FairQueuing(this, settings, NullLoggerFactory.Instance);
+        NodeQuota quota = new(this, settings, NullLogger<NodeQuota>.Instance);
+        Store = new KvService(this, Permissions, quota, new TrafficSampler(clock), Fairness, settings);
+        Watches = new WatchService(this, Store, _limits, Fairness, settings);
+        Leases = new LeaseService(this, Store, Permissions);
+        Locks = new LockService(this, Store, Leases, Permissions);
+        Accounts = new AuthService(this, Store, Permissions, _passwords, Authenticator, settings);
+    }
+
+    public SimulatedMachine Machine { get; }
+
+    public ServerSettings Settings { get; }
+
+    public Authorizer Permissions { get; }
+
+    public Authenticator Authenticator { get; }
+
+    public FairQueuing Fairness { get; }
+
+    public KvService Store { get; }
+
+    public WatchService Watches { get; }
+
+    public LeaseService Leases { get; }
+
+    public LockService Locks { get; }
+
+    public AuthService Accounts { get; }
+
+    /// <summary>The open streams of watches.</summary>
+    public List<WatchSession> Sessions { get; } = [];
+
+    /// <summary>Cancelled when the process has ended. Its clients then lose their connections.</summary>
+    public CancellationToken Ended { get; }
+
+    /// <summary>Never cancelled, because a simulated process ends without warning.</summary>
+    public override CancellationToken Stopping => CancellationToken.None;
+
+    public override int ProcessorCount => 2;
+
+    protected override StartedNode? Started => _started;
+
+    /// <summary>Gives a replica this process's timers and memory limits.</summary>
+    public NodeOptions Adapt(NodeOptions options) => options with
+    {
+        Time = Time,
+        MemoryQuotaBytes = Budget.QuotaBytes,
+        MaxStoreBytes = Budget.MaxStoreBytes,
+        MaxInputBytes = Budget.QueuedBytes,
+    };
+
+    /// <summary>Called when the process has loaded its data.</summary>
+    public void OnStarted(NodeIdentity identity, Replica replica) => _started = new StartedNode(identity, replica, Clock.NowMs);
+
+    /// <summary>Runs async code in this process, as soon as the process runs.</summary>
+    public void Start(Func<Task> work) => _scheduler.Post(_ => _scheduler.Start(work), state: null);
+
+    public override void Fail(Exception exception) =>
+        Start(() => throw new SimulationFailureException($"{Id} stops after a fatal error: {exception.Message}", exception));
+
+    public override void FillRandom(Span<byte> bytes)
+    {
+        foreach (ref byte one in bytes)
+        {
+            one = (byte)_random.Below(256);
+        }
+    }
+
+    public void Dispose()
+    {
+        _ended.Cancel();
+        _ended.Dispose();
+        _passwords.Dispose();
+        _limits.Dispose();
+        Fairness.Dispose();
+    }
+
+    // The machines have little memory, and unequal amounts.
+    private static ServerSettings DrawSettings(RandomStream random) => new()
+    {
+        MaxMemoryBytes = random.Between(128, 160) << 20,
+        MaxRequestCost = ServiceProfile.MaxRequestCost,
+    };
+
+    /// <summary>The real hash takes 0.1 s, so a process must not compute it twice for the same guess.</summary>
+    private sealed class CheapHasher(SimulatedMachine machine) : IPasswordHasher<string>
+    {
+        private readonly HashSet<(string, string)> _verified = [];
+
+        public string HashPassword(string user, string password) => $"hash of {password}";
+
+        public PasswordVerificationResult VerifyHashedPassword(string user, string hashedPassword, string providedPassword)
+        {
+            SimAssert.That(_verified.Add((hashedPassword, providedPassword)), $"{machine.Id} hashes the password '{providedPassword}' again");
+            return hashedPassword == HashPassword(user, providedPassword) ? PasswordVerificationResult.Success : PasswordVerificationResult.Failed;
+        }
+    }
+}

@@ -1,0 +1,213 @@
+using RaftStore.Etcd;
+using RaftStore.Kv.Commands;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Tenants;
+
+/// <summary>An account that sends valid requests of random sizes, as many at once as it likes, and reads its responses when it likes. Its requests may fail.
+/// Those of other clients may not.</summary>
+internal sealed class HostileTenant(ClientContext context, LeaseClients victims, int number)
+{
+    /// <summary>The quota of the tenant's prefix.</summary>
+    public const int MaxBytes = 768 << 10, MaxKeys = 3_000;
+
+    private const int Workers = 3;
+    private const int HotKeys = 200;
+    private const int MaxValueBytes = 24 << 10;
+
+    private readonly RandomStream _random = context.RandomFor($"tenant {number}");
+
+    // These two only keep a run short.
+    private int _requestsLeft = 2_500;
+    private long _bytesLeft = 5 << 20;
+
+    public ServiceClient Client { get; } = new(context, FormattableString.Invariant($"tenant{number}"), address: 10 + number) { Connections = 8 };
+
+    public string Prefix { get; } = FormattableString.Invariant($"t{number}/");
+
+    private KeyRange Keys => KeyRange.Prefix(Bytes(Prefix));
+
+    private bool MayGoOn => !context.IsEnding && _requestsLeft > 0;
+
+    public void Start()
+    {
+        // Each run leaves out some actions, so that the others go further (swarm testing).
+        Func<Task>[] all = [FillAsync, FloodAsync, FloodAsync, TransactAsync, WatchAsync, WatchAsync, RenewAsync, DrainAsync, TrespassAsync];
+        Func<Task>[] actions = [FloodAsync, .. all.Where(_ => !_random.OneIn(3))];
+        for (int i = 0; i < Workers; i++)
+        {
+            context.Start(async () =>
+            {
+                for (; !context.IsEnding; await context.DelayAsync(_random.Between(1, 1_000)))
+                {
+                    await actions[_random.Below(actions.Length)]();
+                }
+            });
+        }
+    }
+
+    private static byte[] Bytes(string text) => Encoding.ASCII.GetBytes(text);
+
+    private string KeyOf(int key) => FormattableString.Invariant($"{Prefix}{key:D4}");
+
+    /// <summary>A number from 1 to the maximum. Each order of magnitude is about equally likely, and so is the maximum.</summary>
+    private int DrawSize(int most) => _random.OneIn(3) ? most : (int)_random.Between(1, Math.Max(1, most >> _random.Below(1 + int.Log2(most))));
+
+    /// <summary>Sends a random number of requests, with a random concurrency and pace.</summary>
+    private Task RepeatAsync(int mostRequests, Func<Task> request)
+    {
+        (int left, int pauseMs) = (DrawSize(mostRequests), _random.Below(10));
+        return Task.WhenAll(Enumerable.Range(0, _random.OneIn(2) ? 1 : DrawSize(left)).Select(async _ =>
+        {
+            for (; MayGoOn && left-- > 0; await context.DelayAsync(pauseMs))
+            {
+                _requestsLeft--;
+                await request();
+            }
+        }));
+    }
+
+    private async Task FillAsync()
+    {
+        for (int key = HotKeys; key < MaxKeys && MayGoOn;)
+        {
+            KvOperations puts = new();
+            for (int i = 0; i < 100; i++)
+            {
+                puts.Put(new PutCommand(Bytes(KeyOf(key++)), "small"u8));
+            }
+
+            _requestsLeft -= 10;
+            await Client.WriteAsync(new KvTransaction([], puts, new KvOperations()));
+        }
+
+        context.World.Coverage.Hit("store had thousands of keys", context.Reference.View.KeyCount > 2000 ? 1 : 0);
+    }
+
+    private Task FloodAsync()
+    {
+        (byte[] value, int keys, bool deletes) = (new byte[DrawSize(MaxValueBytes)], DrawSize(HotKeys), _random.OneIn(2));
+        return RepeatAsync((int)Math.Clamp(_bytesLeft / 2 / value.Length, 1, 800), async () =>
+        {
+            string key = KeyOf(_random.Below(keys));
+            _bytesLeft -= value.Length;
+            await Client.PutAsync(key, value);
+            if (deletes)
+            {
+                await Client.WriteAsync((host, call) => host.Store.WriteAsync(call, new DeleteCommand(Bytes(key))));
+            }
+        });
+    }
+
+    private Task TransactAsync() => RepeatAsync(mostRequests: 8, async () =>
+    {
+        KvCompare compare = new(Keys.Start, Keys, KvCompareTarget.Version, KvCompareOperator.Greater, Number: -1, Value: default);
+        KvOperations operations = new();
+        for (int left = DrawSize(60); left > 0; left--)
+        {
+            operations.Read(new RangeQuery(Keys) { CountOnly = _random.OneIn(2), Limit = 1, Order = (RangeSortOrder)_random.Below(3) });
+        }
+
+        operations.Delete(new DeleteCommand(Bytes(KeyOf(0))));
+        (_, Problem? problem) = await Client.WriteAsync(new KvTransaction([.. Enumerable.Repeat(compare, DrawSize(60))], operations, new KvOperations()));
+        context.World.Coverage.Hit("costly request refused", problem?.Type == ProblemType.RangeTooLarge ? 1 : 0);
+    });
+
+    private async Task RenewAsync()
+    {
+        if ((await Client.WriteAsync(new GrantLeaseCommand(0, TtlMs: 1000))).Result.Lease is { Id: var id })
+        {
+            await RepeatAsync(mostRequests: 400, () => Client.WriteAsync((host, call) => host.Leases.RenewAsync(call, id), RequiredPermission.Authenticated));
+        }
+    }
+
+    /// <summary>Opens many watches, and leaves them open in the background.</summary>
+    private Task WatchAsync()
+    {
+        WatchConnection connection = Client.Watch(isGrpc: true);
+        (int shape, long start) = (_random.Below(3), _random.OneIn(4) ? context.Reference.View.WatchableRevision : 0);
+        for (int i = DrawSize(600); i > 0; i--)
+        {
+            // One key each, the same range for all, or different ranges that cover the same keys.
+            byte[] key = shape == 0 ? Bytes(KeyOf(i % HotKeys)) : Bytes(Prefix);
+            ReadOnlyMemory<byte> end = shape == 0 ? default : shape == 1 ? Keys.End!.Value : Bytes(KeyOf(HotKeys + i));
+            connection.Send(new WatchRequest { CreateRequest = new() { Key = key, RangeEnd = end, StartRevision = start, PrevKv = _random.OneIn(2) } });
+        }
+
+        context.Start(() => ReadLazilyAsync(connection));
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Reads quickly or slowly, and then stops reading, like a client that hangs or has vanished.</summary>
+    private async Task ReadLazilyAsync(WatchConnection connection)
+    {
+        (long stopMs, long closeMs) = (context.NowMs + _random.Between(100, 4_000), context.NowMs + _random.Between(100, 12_000));
+        (int pauseMs, int left) = (_random.OneIn(2) ? 0 : DrawSize(100), 20_000);
+        for (; context.NowMs < closeMs && !connection.IsClosed && !context.IsEnding; await context.DelayAsync(pauseMs))
+        {
+            WatchResponse? response = context.NowMs < stopMs && left-- > 0 ? await connection.ReadAsync(timeoutMs: 100) : null;
+            context.World.Coverage.Hit("watch refused for lack of memory", response is { Created: true, Canceled: true } ? 1 : 0);
+            pauseMs = context.NowMs < stopMs && left > 0 ? pauseMs : 100;
+        }
+
+        connection.Close();
+    }
+
+    /// <summary>Deletes all keys as a queue's consumer does, and pauses before it reads them. Nobody else has them, so the response must be whole.</summary>
+    private Task DrainAsync() => Client.CallAsync<bool>(async (host, call) =>
+    {
+        long installed = host.StartedReplica.Snapshots.Installed;
+        using ChangeOutcome outcome = await host.Store.DeleteWithPreviousAsync(call, Keys);
+        if (outcome is { Problem: null, Result.Deferred: { } deleted })
+        {
+            await host.DelayAsync(_random.Below(6_000));
+            long count = CountItems(outcome.Reader!, deleted);
+            SimAssert.That(count == outcome.Result.Deleted || host.StartedReplica.Snapshots.Installed > installed || host.StartedReplica.View is null,
+                $"{host.Id} returns {count} of {outcome.Result.Deleted} deleted keys to a client that paused");
+            context.World.Coverage.Hit("deleted values read after their compaction", host.StartedReplica.View?.CompactedRevision > deleted.Revision ? 1 : 0);
+        }
+
+        return default;
+    });
+
+    private static long CountItems(KvReader reader, RangeQuery query)
+    {
+        try
+        {
+            return reader.Read(query).Items().Count();
+        }
+        catch (RevisionCompactedException)
+        {
+            return 0;
+        }
+    }
+
+    /// <summary>I16: nothing that belongs to another account can be read or changed.</summary>
+    private async Task TrespassAsync()
+    {
+        if (!context.Profile.HasAccounts)
+        {
+            return;
+        }
+
+        long lease = victims.LockLease;
+        AcquireLockCommand acquire = new(LeaseClients.LockName, Owner: "", TtlMs: 1000, Ticket: 0, Waits: false);
+        (string What, Problem? Problem)[] attempts =
+        [
+            ("reads a key", (await Client.GetAsync("key0")).Problem),
+            ("writes a key", (await Client.PutAsync("key0", [])).Problem),
+            ("takes the lock", (await Client.WriteAsync(acquire)).Problem),
+            ("revokes a lease", lease == 0 ? Authorizer.Refuse(isAuthenticated: true) : (await Client.WriteAsync(new RevokeLeaseCommand(lease))).Problem),
+        ];
+        foreach ((string what, Problem? problem) in attempts)
+        {
+            SimAssert.That(problem is not null, $"{Client.User} {what} of another account");
+            context.World.Coverage.Hit("trespass forbidden", problem?.Type == ProblemType.Forbidden ? 1 : 0);
+        }
+    }
+}

@@ -1,0 +1,171 @@
+using RaftStore.Etcd;
+using RaftStore.Node.Watches;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Tenants;
+
+/// <summary>Keeps a few watches on one stream for a whole run, and resumes them after each lost connection. It must get exactly the committed changes, and a
+/// progress notification must never skip one.</summary>
+/// <param name="prefixes">The keys of the watches, one prefix each.</param>
+/// <param name="isPrompt">True for a well-behaved client. Otherwise the client pauses, and moves between machines.</param>
+internal sealed class WatchClient(ClientContext context, ServiceClient client, string[] prefixes, bool isPrompt)
+{
+    private const int ProgressEveryMs = 200;
+
+    /// <summary>After this long without a progress notification, the client moves to another machine.</summary>
+    private const int TimeoutMs = 4_000;
+
+    private readonly RandomStream _random = context.RandomFor($"watcher of {client.User}, {isPrompt}");
+    private Watch[] _watches = [];
+    private SimulatedHost? _host;
+    private long? _lastRevision;
+
+    /// <summary>When the pending progress request was sent, and the revision that was committed then.</summary>
+    private (long SentMs, long Revision)? _progress;
+
+    /// <summary>True once the client has every change that was committed when the faults ended.</summary>
+    private bool IsFinished => context.IsEnding && _watches.Min(watch => watch.Revision) >= (_lastRevision ??= context.Reference.View.Revision);
+
+    public async Task RunAsync()
+    {
+        _watches = [.. prefixes.Select((prefix, place) => new Watch(DrawRequest(prefix, id: place + 1)) { Revision = context.Reference.View.Revision })];
+        while (!IsFinished)
+        {
+            // Leave out finished watches. They would start at a revision that may never come, and so hold up progress notifications.
+            _watches = Array.FindAll(_watches, watch => !(watch.Revision >= _lastRevision));
+            WatchConnection connection = client.Watch(isGrpc: false);
+            await FollowAsync(connection);
+            ExpectProgress(connection.Problem is null, $"loses its stream: {connection.Problem?.Detail}");
+            connection.Close();
+            await context.DelayAsync(_random.Between(1, 100));
+        }
+    }
+
+    private static string Describe(IEnumerable<(ReadOnlyMemory<byte> Key, long Revision)> changes) =>
+        string.Join(", ", changes.Take(10).Select(change => $"{Encoding.ASCII.GetString(change.Key.Span)}@{change.Revision}"));
+
+    private static bool IsSame(KeyValue? got, KvItem? expected) => got is null || expected is not { } item ? got is null && expected is null
+        : got.Key.Span.SequenceEqual(item.Key.Span) && got.Value.Span.SequenceEqual(item.Value.Span)
+            && (got.ModRevision, got.Version) == (item.ModRevision, item.Version);
+
+    private WatchCreateRequest DrawRequest(string prefix, long id)
+    {
+        KeyRange keys = KeyRange.Prefix(Encoding.ASCII.GetBytes(prefix));
+        List<FilterType>? filters = _random.OneIn(4) ? [(FilterType)_random.Below(2)] : null;
+        (bool wantsPrevious, bool wantsProgress) = (_random.OneIn(2), _random.OneIn(2));
+        return new() { Key = keys.Start, RangeEnd = keys.End!.Value, WatchId = id, Filters = filters, PrevKv = wantsPrevious, ProgressNotify = wantsProgress };
+    }
+
+    private async Task FollowAsync(WatchConnection connection)
+    {
+        foreach (Watch watch in _watches)
+        {
+            watch.IsCreated = false;
+            connection.Send(new WatchRequest { CreateRequest = watch.Request with { StartRevision = watch.Revision + 1 } });
+        }
+
+        _progress = null;
+        long leaveMs = isPrompt ? long.MaxValue : context.NowMs + _random.Between(0, 6_000);
+        for (long askMs = context.NowMs; !IsFinished && !connection.IsClosed && context.NowMs < leaveMs && !(context.NowMs - _progress?.SentMs > TimeoutMs);)
+        {
+            if (_progress is null && context.NowMs >= askMs)
+            {
+                (_progress, askMs) = ((context.NowMs, context.Reference.View.Revision), context.NowMs + ProgressEveryMs);
+                connection.Send(new WatchRequest { ProgressRequest = new() });
+            }
+
+            if (await connection.ReadAsync(ProgressEveryMs) is { } response && !Take(response, connection.Host!))
+            {
+                return;
+            }
+
+            long waitedMs = context.NowMs - _progress?.SentMs ?? 0;
+            ExpectProgress(waitedMs <= ClientContext.MaxLatencyMs, $"has waited {waitedMs} ms for a progress notification");
+            if (!isPrompt && !context.IsEnding && _random.OneIn(100))
+            {
+                await context.DelayAsync(_random.Between(0, 3_000));
+            }
+        }
+    }
+
+    /// <returns>False if a watch has ended, so that the client must connect again.</returns>
+    private bool Take(WatchResponse response, SimulatedHost host)
+    {
+        Watch? watch = _watches.FirstOrDefault(watch => watch.Request.WatchId == response.WatchId);
+        long revision = response.Header!.Revision;
+        context.World.Trace.Note(revision);
+        if (response.Canceled)
+        {
+            ExpectProgress(false, $"loses a watch: {response.CancelReason ?? "its revision is compacted"}");
+            SkipCompacted(watch, response.CompactRevision, host);
+        }
+        else if (response.Created)
+        {
+            watch!.IsCreated = true;
+        }
+        else if (response.Events is { } events)
+        {
+            Advance(watch!, events[^1].Kv!.ModRevision, events, host);
+            context.World.Coverage.Hit("watch continued on another node", _host is not null && _host.Machine != host.Machine ? 1 : 0);
+            _host = host;
+        }
+        else if (watch is not null)
+        {
+            Advance(watch, revision, [], host);
+        }
+        else
+        {
+            ExpectProgress(revision >= _progress?.Revision, $"is notified of revision {revision}, but asked after {_progress?.Revision} was committed");
+            Array.ForEach(Array.FindAll(_watches, one => one.IsCreated), one => Advance(one, revision, [], host));
+            context.World.Coverage.Hit("progress request served");
+            _progress = null;
+        }
+
+        return !response.Canceled;
+    }
+
+    private void SkipCompacted(Watch? watch, long resumeAt, SimulatedHost host)
+    {
+        if (watch is not null && resumeAt > 0)
+        {
+            // A snapshot lacks the changes of its oldest revision.
+            long oldest = context.Reference.View.WatchableRevision + 1;
+            SimAssert.That(resumeAt <= oldest && resumeAt > watch.Revision + 1,
+                $"{host.Id} tells a watch at revision {watch.Revision} to resume at {resumeAt}, but history begins at {oldest}");
+            context.World.Coverage.Hit("watch ended as compacted");
+            watch.Revision = resumeAt - 1;
+        }
+    }
+
+    /// <summary>Checks that the events are all of the watch's changes up to a revision.</summary>
+    private void Advance(Watch watch, long upTo, List<Event> events, SimulatedHost host)
+    {
+        KeyRange keys = KeyRange.Between(watch.Request.Key, watch.Request.RangeEnd);
+        WatchedChange[] expected = [.. context.Reference.Changes(watch.Revision, upTo).Where(change => keys.Contains(change.Item.Key.Span)
+            && watch.Request.Filters?.Contains(change.Item.Version == 0 ? FilterType.Nodelete : FilterType.Noput) != true)];
+
+        // At or below the compacted revision, the previous value of a key may no longer be available.
+        bool areSame = upTo >= watch.Revision && events.Count == expected.Length && events.Zip(expected).All(pair => IsSame(pair.First.Kv, pair.Second.Item)
+            && (IsSame(pair.First.PrevKv, watch.Request.PrevKv ? pair.Second.Previous : null)
+                || pair.Second.Item.ModRevision <= context.Reference.View.CompactedRevision));
+        SimAssert.That(areSame, $"{host.Id} takes a watch from revision {watch.Revision} to {upTo} with "
+            + $"[{Describe(events.Select(one => (one.Kv!.Key, one.Kv.ModRevision)))}], but the changes are "
+            + $"[{Describe(expected.Select(one => (one.Item.Key, one.Item.ModRevision)))}]");
+        watch.Revision = upTo;
+    }
+
+    private void ExpectProgress(bool holds, string failure) => SimAssert.That(holds || !isPrompt || !context.IsCalm, $"a well-behaved watcher {failure}");
+
+    private sealed class Watch(WatchCreateRequest request)
+    {
+        public WatchCreateRequest Request => request;
+
+        /// <summary>All changes up to this revision were delivered, or reported as compacted.</summary>
+        public long Revision { get; set; }
+
+        /// <summary>True once the current stream has confirmed the watch.</summary>
+        public bool IsCreated { get; set; }
+    }
+}

@@ -1,0 +1,150 @@
+using Grpc.Core;
+using RaftStore.Cluster.Limits;
+using RaftStore.Etcd;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Etcd;
+using RaftStore.Services.Limits;
+using RaftStore.Simulation.Machines;
+
+namespace RaftStore.Simulation.Tenants;
+
+/// <summary>Both ends of a connection that carries one of the product's <see cref="WatchSession"/>s. As with TCP, the server's writes wait while the client
+/// does not read.</summary>
+/// <param name="host">The server; null if the connection will be refused.</param>
+internal sealed class WatchConnection(ClientContext context, SimulatedHost? host, bool isGrpc)
+    : IAsyncStreamReader<WatchRequest>, IServerStreamWriter<WatchResponse>, IEvictable
+{
+    private const int WindowBytes = 64 << 10;
+    private const int EventBytes = 32;
+
+    private static readonly Problem Evicted = new(ProblemType.Overloaded, "The server has closed the connection to free its memory.");
+
+    private readonly Queue<WatchRequest> _requests = new();
+    private readonly Queue<(WatchResponse Response, long Bytes)> _responses = new();
+    private TaskCompletionSource? _changed;
+    private Action? _cancel;
+    private long _writtenBytes;
+
+    public SimulatedHost? Host => host;
+
+    public bool IsClosed { get; private set; }
+
+    /// <summary>Why the connection was closed; null if it is open, or if the client has closed it.</summary>
+    public Problem? Problem { get; private set; }
+
+    public long SentBytes { get; private set; }
+
+    public object Client { get; private set; } = new();
+
+    public WatchRequest Current { get; private set; } = new();
+
+    public WriteOptions? WriteOptions { get; set; }
+
+    public void Send(WatchRequest request)
+    {
+        _requests.Enqueue(request);
+        Notify();
+    }
+
+    /// <returns>Null after the timeout, or if the connection is closed.</returns>
+    public async Task<WatchResponse?> ReadAsync(long timeoutMs)
+    {
+        if (_responses.Count == 0)
+        {
+            using CancellationTokenSource timeout = new(TimeSpan.FromMilliseconds(timeoutMs), context.Time);
+            await WaitAsync(() => _responses.Count > 0 || IsClosed, timeout.Token);
+        }
+
+        if (IsClosed || !_responses.TryDequeue(out (WatchResponse Response, long Bytes) next))
+        {
+            return null;
+        }
+
+        SentBytes += next.Bytes;
+        Notify();
+        return next.Response;
+    }
+
+    public void Close(Problem? problem = null)
+    {
+        (IsClosed, Problem) = (true, IsClosed ? Problem : problem);
+        Notify();
+        host?.Start(() =>
+        {
+            _cancel?.Invoke();
+            return Task.CompletedTask;
+        });
+    }
+
+    public void Evict()
+    {
+        context.World.Coverage.Hit("stalled client evicted");
+        Close(Evicted);
+    }
+
+    /// <summary>Runs the server's end.</summary>
+    public async ValueTask<(bool, Problem?)> ServeAsync(SimulatedHost server, ServiceCallContext call)
+    {
+        using CancellationTokenSource closed = new();
+        await using WatchSession session = new(server, server.Store, server.Watches, server.Settings, new WatchCall(call, this, isGrpc, closed.Token), this);
+        server.Sessions.Add(session);
+        Client = ClientId.Of(call.Caller);
+        _cancel = closed.Cancel;
+        try
+        {
+            await (IsClosed ? Task.CompletedTask : session.RunAsync(this));
+            return default;
+        }
+        catch (OperationCanceledException) when (IsClosed)
+        {
+            return default;
+        }
+        catch (RpcException error)
+        {
+            return (false, new Problem(ProblemType.NotCaughtUp, error.Status.Detail));
+        }
+        finally
+        {
+            _cancel = null;
+            server.Sessions.Remove(session);
+        }
+    }
+
+    public async Task<bool> MoveNext(CancellationToken cancellationToken)
+    {
+        await WaitAsync(() => _requests.Count > 0, cancellationToken);
+        cancellationToken.ThrowIfCancellationRequested();
+        Current = _requests.Dequeue();
+        return true;
+    }
+
+    public Task WriteAsync(WatchResponse message) => WriteAsync(message, CancellationToken.None);
+
+    public async Task WriteAsync(WatchResponse message, CancellationToken cancellationToken)
+    {
+        long bytes = EventBytes + (message.EncodedEvents?.Sum(encoded => encoded.Length)
+            ?? message.Events?.Sum(change => EventBytes + change.Kv!.Value.Length + (change.PrevKv?.Value.Length ?? 0)) ?? 0);
+        _responses.Enqueue((message, bytes));
+        _writtenBytes += bytes;
+        Notify();
+        context.World.Coverage.Hit("server waited for a client that did not read", _writtenBytes - SentBytes > WindowBytes ? 1 : 0);
+        await WaitAsync(() => _writtenBytes - SentBytes <= WindowBytes, cancellationToken);
+        cancellationToken.ThrowIfCancellationRequested();
+    }
+
+    private async Task WaitAsync(Func<bool> condition, CancellationToken cancellationToken)
+    {
+        while (!condition() && !cancellationToken.IsCancellationRequested)
+        {
+            using CancellationTokenRegistration cancelling = cancellationToken.Register(Notify);
+            await (_changed ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+        }
+    }
+
+    private void Notify()
+    {
+        _changed?.SetResult();
+        _changed = null;
+    }
+}
