@@ -13,9 +13,12 @@ public enum RulesVersion
     /// <summary>The rules of commit 63842dad.</summary>
     V5 = 5,
 
+    /// <summary>The leader can hold back the expiry of leases, and a user's logins follow the quota.</summary>
+    V6 = 6,
+
     /// <summary>The oldest version that this build supports.</summary>
     Oldest = V5,
 
     /// <summary>The newest version that this build supports.</summary>
-    Latest = V5,
+    Latest = V6,
 }

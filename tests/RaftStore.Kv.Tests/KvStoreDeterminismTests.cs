@@ -84,7 +84,9 @@ public sealed class KvStoreDeterminismTests
 
     private static KvStore Run(int seed, Func<int, bool> publishes, int transactOneIn = 4)
     {
+        // The rules version is part of the hash, and the golden hashes are those of version 5.
         KvStore store = Bytes.Store(BriefHistory);
+        store.State.Rules = RulesVersion.V5;
         RandomCommands commands = new(seed, keys: 60) { TransactOneIn = transactOneIn };
         for (int index = 1; index <= 3_300; index++)
         {

@@ -81,6 +81,10 @@ public sealed partial class RaftNode
     /// <summary>Bytes of entries in the log that are not applied yet.</summary>
     public long UnappliedBytes => _state.Log.UnappliedBytes;
 
+    /// <summary>True if the log holds a command that is not applied yet. This property scans the batches in memory.</summary>
+    public bool HasUnappliedCommand =>
+        Enumerable.Range(0, Log.Count).Any(position => Log[position] is { Kind: EntryKind.Command } batch && batch.LastIndex > AppliedIndex);
+
     /// <summary>Bytes of all entries in memory: unapplied entries, and applied entries kept for followers.</summary>
     public long LogMemoryBytes => _state.Log.UnappliedBytes + _state.Log.AppliedBytes;
 

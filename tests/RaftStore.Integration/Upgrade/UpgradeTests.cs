@@ -48,8 +48,10 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     [Fact]
     public async Task MixedCluster_BeforeFinalizing_NothingStopsTheOlderBuild()
     {
-        await StartAsync(New, Old, Old);
+        // If the newer build led first, the cluster would start with rules that the older one lacks.
+        await StartAsync(Old, Old, Old);
         (TestNode newer, TestNode older) = (Nodes[0], Nodes[1]);
+        await RestartAsync(newer, New);
         foreach ((TestNode leader, TestNode entry) in new[] { (newer, newer), (newer, older), (older, newer) })
         {
             await LeadAsync(leader);
@@ -70,7 +72,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         await JoinThroughSnapshotAsync("n5", Old, leader: newer);
         await StatesAgreeAsync();
 
-        // The older build opens directories that the newer one created, by bootstrapping and by joining.
+        // The older build opens directories that the newer one wrote to, or created by joining.
         await RestartAsync(newer, Old);
         await RestartAsync(joined, Old);
         await StatesAgreeAsync();

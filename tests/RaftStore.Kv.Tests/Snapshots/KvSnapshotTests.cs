@@ -333,6 +333,7 @@ public sealed class KvSnapshotTests
     {
         // A key with history, a deleted one, a recreated one, and a compacted revision above zero.
         KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 100, MinHistoryRevisions = 1 });
+        store.State.Rules = RulesVersion.V5;
         byte[][] log =
         [
             PutCommand.Encode("a"u8, "1"u8), PutCommand.Encode("a"u8, "2"u8), PutCommand.Encode("b"u8, []), DeleteCommand.Encode("b"u8),

@@ -1,5 +1,6 @@
 using RaftStore.Kv;
 using RaftStore.Node.Tests.Harness;
+using RaftStore.Raft;
 
 namespace RaftStore.Node.Tests.Writes;
 
@@ -81,6 +82,33 @@ public sealed class NodeCommitTests
 
         Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(cluster.Leader, "a", "1")).Certainty);
         Assert.Equal(RulesVersion.Latest, cluster.Leader.Replica.View!.Rules);
+    }
+
+    // The first leader runs an older build, and dies before the others learn that anything is committed.
+    [Theory]
+    [InlineData(true, RulesVersion.Oldest)]
+    [InlineData(false, RulesVersion.Latest)]
+    public void Rules_FirstLeaderLost_AreItsOwnOnlyIfItsCommandSurvives(bool survives, RulesVersion expected)
+    {
+        RulesVersion build = RulesVersion.Oldest;
+        TestCluster cluster = new(3, options => options with { MaxRulesVersion = build });
+        cluster.CreepUntil(() => cluster.Nodes.Exists(node => node.Status.Role == RaftRole.Leader));
+        TestNode first = cluster.Nodes.Single(node => node.Status.Role == RaftRole.Leader);
+        List<TestNode> others = cluster.Nodes.FindAll(node => node != first);
+        if (survives)
+        {
+            cluster.CreepUntil(() => others.Exists(node => node.Status.DurableIndex == 2));
+        }
+
+        cluster.Nodes.ForEach(node => node.Kill());
+
+        build = RulesVersion.Latest;
+        others.ForEach(node => node.Start());
+        Assert.All(others, node => Assert.Equal(RulesVersion.None, node.Replica.View!.Rules));
+        TestNode next = cluster.RunUntilLeader();
+
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(next, "a", "1")).Certainty);
+        Assert.Equal(expected, next.Replica.View!.Rules);
     }
 
     [Fact]
