@@ -11,21 +11,25 @@ namespace RaftStore.Kv.Commands;
 /// leases because clients could not renew them while there was no leader. Including the term in the command also prevents a deposed leader from expiring leases
 /// when it wakes from a process pause.</param>
 /// <param name="Work">Stop after about this many leases and keys; from 1 to <see cref="MaxWork"/>.</param>
+/// <param name="CutoffMs">Leases that end after this cluster time stay, even if the entry's own time is later. Needs <see cref="RulesVersion.V6"/>.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 11, format 1, flags 0, 0
 ///  4  u32  how many numbers follow
 ///  8  i64  the term
-/// 16  i64  the work; omitted if it is the maximum
+/// 16  i64  the work; omitted if it is the maximum and no cutoff follows
+/// 24  i64  the cutoff; omitted if there is none
 /// </code>
 /// </remarks>
-public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireLeasesCommand.MaxWork) : ICommand<ExpireLeasesCommand>, IKvCommand
+public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireLeasesCommand.MaxWork, long CutoffMs = long.MaxValue)
+    : ICommand<ExpireLeasesCommand>, IKvCommand
 {
     /// <summary>Maximum number of leases and keys that one entry processes. Processing this many leases and keys blocks other writes for a few
     /// milliseconds.</summary>
     public const int MaxWork = 1000;
 
     private const int WorkAt = 16;
+    private const int CutoffAt = 24;
 
     static byte ICommand<ExpireLeasesCommand>.Kind => 11;
 
@@ -38,7 +42,8 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
     public int ValueBytes => 0;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode() => Work == MaxWork ? CommandLayout.EncodeNumbers(11, Term) : CommandLayout.EncodeNumbers(11, Term, Work);
+    public ReadOnlyMemory<byte> Encode() => CutoffMs != long.MaxValue ? CommandLayout.EncodeNumbers(11, Term, Work, CutoffMs)
+        : Work == MaxWork ? CommandLayout.EncodeNumbers(11, Term) : CommandLayout.EncodeNumbers(11, Term, Work);
 
     static bool ICommand<ExpireLeasesCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
@@ -47,15 +52,19 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
     static string? ICommand<ExpireLeasesCommand>.Read(ReadOnlySpan<byte> bytes, out ExpireLeasesCommand command)
     {
         command = default;
-        bool hasWork = bytes.Length > WorkAt;
-        if (CommandLayout.CheckNumbers(bytes, hasWork ? 2 : 1) is { } error)
+        (bool hasWork, bool hasCutoff) = (bytes.Length > WorkAt, bytes.Length > CutoffAt);
+        if (CommandLayout.CheckNumbers(bytes, hasCutoff ? 3 : hasWork ? 2 : 1) is { } error)
         {
             return error;
         }
 
-        command = new ExpireLeasesCommand(CommandLayout.NumberAt(bytes, 0), hasWork ? CommandLayout.NumberAt(bytes, 1) : MaxWork);
+        command = new ExpireLeasesCommand(
+            CommandLayout.NumberAt(bytes, 0),
+            hasWork ? CommandLayout.NumberAt(bytes, 1) : MaxWork,
+            hasCutoff ? CommandLayout.NumberAt(bytes, 2) : long.MaxValue);
         return command.Term <= 0 ? "leases cannot expire in term 0"
-            : hasWork && command.Work is < 1 or >= MaxWork ? "an expiry of leases has too little or too much work" : null;
+            : command.Work is < 1 or > MaxWork || (hasWork && !hasCutoff && command.Work == MaxWork) ? "an expiry of leases has too little or too much work"
+            : hasCutoff && command.CutoffMs is < 0 or long.MaxValue ? "an expiry of leases has an invalid cutoff" : null;
     }
 
     bool ICommand<ExpireLeasesCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;
@@ -66,7 +75,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         state.Results.ForgetUpTo(state.ClusterTimeMs - IdempotentCommand.RememberedMs, MaxWork);
         if (state.Leases.Term == Term)
         {
-            entry.ContinueWith(Expire(entry, Work));
+            entry.ContinueWith(Expire(entry, Work, Math.Min(state.ClusterTimeMs, CutoffMs)));
         }
         else if (state.Leases.Count > 0)
         {
@@ -77,11 +86,11 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
     }
 
     /// <summary>Revokes expired leases, up to the work limit. If expired leases remain, the leader proposes another command.</summary>
-    private static IEnumerator Expire(ApplyContext entry, long work)
+    private static IEnumerator Expire(ApplyContext entry, long work, long cutoffMs)
     {
         KvState state = entry.State;
         int done = 0;
-        while (done < work && state.Leases.TryFindExpired(state.ClusterTimeMs, out KvLease? ended))
+        while (done < work && state.Leases.TryFindExpired(cutoffMs, out KvLease? ended))
         {
             // Moving a lease within the expiry queue does not count as work. Counting these moves would make the nodes diverge, because a node that has loaded
             // a snapshot makes fewer of them.

@@ -84,6 +84,9 @@ public sealed class KvStore : IDisposable
     /// <summary>True if there are leases. Apply thread only.</summary>
     public bool HasLeases => _state.Leases.Count > 0;
 
+    /// <summary>A running count of grants and renewals of leases. Apply thread only.</summary>
+    public long LeaseStarts => _state.Leases.Starts;
+
     /// <summary>The cluster time at which the leader should next propose <see cref="ExpireLeasesCommand"/>. Returns 0 (propose at once) if leases exist but the
     /// leader of the given term has not extended them yet. Returns <see cref="long.MaxValue"/> if there is nothing to do. Apply thread only.</summary>
     public long ExpiryMs(long term)
@@ -96,6 +99,12 @@ public sealed class KvStore : IDisposable
         long oldestResultMs = _state.Results.OldestMs;
         return Math.Min(_state.Leases.FirstEndMs, oldestResultMs == long.MaxValue ? long.MaxValue : oldestResultMs + IdempotentCommand.RememberedMs);
     }
+
+    /// <summary>Finds a value for <see cref="ExpireLeasesCommand.CutoffMs"/> that spares the first lease that may not end yet. Apply thread only.</summary>
+    /// <param name="nowMs">The highest cutoff to return.</param>
+    /// <param name="maxLeases">How many leases to look at; above 0.</param>
+    /// <param name="mayEnd">Decides about a lease whose time is over.</param>
+    public long FindExpiryCutoff(long nowMs, long maxLeases, Func<KvLease, bool> mayEnd) => _state.Leases.FindCutoff(nowMs, maxLeases, mayEnd);
 
     /// <summary>Maximum bytes that keys, values and tables take in a snapshot. Apply thread only.</summary>
     public long SnapshotBytes => SnapshotFormat.MaxBytesOf(_state);

@@ -35,6 +35,9 @@ internal sealed class LeaseTable : StateTable
     /// <summary>The Raft term in which a new leader last extended all leases; 0 if that has never happened.</summary>
     internal long Term => _leader.Term;
 
+    /// <summary>How many grants and renewals this table has seen. This counter is not replicated.</summary>
+    internal long Starts { get; private set; }
+
     internal override TableView Freeze() => _view ??= new LeasesView(_leases, _leader, _sum);
 
     /// <summary>The lease with that id; null if there is none.</summary>
@@ -59,6 +62,7 @@ internal sealed class LeaseTable : StateTable
     internal void Add(KvLease lease)
     {
         KvInvariant.Check(!_leases.ContainsKey(lease.Id), "a lease was granted twice");
+        Starts++;
         Put(Enqueue(lease));
         _countOf[lease.Owner] = _countOf.GetValueOrDefault(lease.Owner) + 1;
         _sum = unchecked(_sum + LeasesView.HashOf(lease));
@@ -67,6 +71,8 @@ internal sealed class LeaseTable : StateTable
     /// <summary>Restarts a lease's time to live at the given cluster time.</summary>
     internal void Renew(KvLease lease, long nowMs, long? ttlMs = null)
     {
+        Starts++;
+
         // Skip redundant renewals. Redundant renewals are common: every write in a session renews its lease, and all entries of a batch have the same time.
         if (lease.RenewedMs == nowMs && (ttlMs ?? lease.TtlMs) == lease.TtlMs)
         {
@@ -120,6 +126,30 @@ internal sealed class LeaseTable : StateTable
 
         _sum = unchecked(_sum - LeasesView.HashOf(lease));
         _view = null;
+    }
+
+    /// <inheritdoc cref="Store.KvStore.FindExpiryCutoff"/>
+    internal long FindCutoff(long nowMs, long maxLeases, Func<KvLease, bool> mayEnd)
+    {
+        foreach ((long endMs, long id) in _order)
+        {
+            if (endMs > nowMs)
+            {
+                break;
+            }
+
+            if (!mayEnd(_leases[id]))
+            {
+                return endMs - 1;
+            }
+
+            if (--maxLeases == 0)
+            {
+                return endMs;
+            }
+        }
+
+        return nowMs;
     }
 
     /// <summary>Performs one step of the search for an expired lease.</summary>

@@ -1,3 +1,4 @@
+using RaftStore.Kv.Tables;
 using RaftStore.Node.Loop;
 using RaftStore.Node.StateMachine;
 
@@ -5,6 +6,8 @@ namespace RaftStore.Node.Jobs;
 
 /// <summary>Proposes the entries that expire leases and old idempotency results. Expiry goes through the log, so that all nodes agree. Event loop
 /// only.</summary>
+/// <remarks>A lease lives for its TTL after the response to its last renewal (<see cref="LeaseResponseTimes"/>). A renewal that is sent within that time is
+/// ahead of the expiry in the log, however long the log stalls.</remarks>
 internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
     /// <summary>While there are leases, an entry advances the cluster time at least this often, so that every node can report a lease's remaining
@@ -18,8 +21,19 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     /// <summary>For every <see cref="OverdueMsPerWork"/> milliseconds that expiry is overdue, a log entry may expire one additional lease or key.</summary>
     private const int OverdueMsPerWork = 8;
 
+    /// <summary>The leader has stalled if it has applied none of its pending entries for this long, or has not run at all. An idle loop wakes twice as
+    /// often.</summary>
+    private const int StallMs = 500;
+
+    /// <summary>After a stall, nothing expires for this long, so that renewals in sockets and queues reach the log first. The pause is shorter than
+    /// <see cref="StallMs"/>, so that leases also end on a leader that stalls again and again.</summary>
+    private const int PauseMs = 400;
+
+    private readonly Func<KvLease, bool> _mayEnd = applier.LeaseResponses.HasLivedItsTtl;
     private long _seenIndex = -1;
     private long _seenMs;
+    private long _progressMs = context.NowMs;
+    private long _pausedUntilMs = long.MinValue;
 
     public override long DueMs
     {
@@ -37,12 +51,18 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
 
     public override void Submit()
     {
+        if (context.NowMs - _progressMs > StallMs)
+        {
+            _pausedUntilMs = context.NowMs + PauseMs;
+        }
+
         if (applier.Last.Index != _seenIndex)
         {
             _seenIndex = applier.Last.Index;
             _seenMs = context.NowMs;
         }
 
+        _progressMs = context.Core.UnappliedBytes == 0 ? context.NowMs : Math.Max(_progressMs, _seenMs);
         if (!proposer.IsFree || applier.Store is not { } store)
         {
             return;
@@ -52,10 +72,26 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
         // estimated cluster time is too early, leases merely expire later.
         long idleMs = context.NowMs - _seenMs;
         long overdueMs = applier.ClusterTimeMs + idleMs - store.ExpiryMs(context.Core.Term);
-        if (overdueMs >= 0 || (store.HasLeases && idleMs >= TimeIntervalMs))
+        if (overdueMs >= 0 && context.NowMs >= _pausedUntilMs && TryExpire(store, idleMs, overdueMs))
         {
-            long work = Math.Clamp(MinWork + (overdueMs / OverdueMsPerWork), MinWork, ExpireLeasesCommand.MaxWork);
-            proposer.TryPropose(new ExpireLeasesCommand(context.Core.Term, work));
+            return;
         }
+
+        if (idleMs >= TimeIntervalMs && (store.HasLeases || overdueMs >= 0))
+        {
+            proposer.TryProposeEmpty(freesSpace: true);
+        }
+    }
+
+    private bool TryExpire(KvStore store, long idleMs, long overdueMs)
+    {
+        long work = Math.Clamp(MinWork + (overdueMs / OverdueMsPerWork), MinWork, ExpireLeasesCommand.MaxWork);
+
+        // An entry that is not applied yet may grant or renew a lease. That lease ends at least the shortest TTL after the last applied entry.
+        long cutoffMs = store.FindExpiryCutoff(applier.ClusterTimeMs + Math.Min(idleMs, KvLease.MinTtlMs - 1), work, _mayEnd);
+
+        // Without a cutoff, the entry also ends the leases that wait for their TTL behind one that is due.
+        return cutoffMs >= store.ExpiryMs(context.Core.Term)
+            && proposer.TryPropose(new ExpireLeasesCommand(context.Core.Term, work, context.Rules >= RulesVersion.V6 ? cutoffMs : long.MaxValue));
     }
 }

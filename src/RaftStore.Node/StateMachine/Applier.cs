@@ -39,6 +39,9 @@ internal sealed class Applier
     private EntryBatch.Enumerator _entries;
     private bool _isInEntry;
 
+    // The store's count of grants and renewals before the current entry.
+    private long _leaseStarts;
+
     // When the current entry began, in microseconds. Set only if there is an observer.
     private long _entryStartUs;
 
@@ -59,6 +62,7 @@ internal sealed class Applier
         _core = context.Core;
         _writes = writes;
         _counters = context.Counters;
+        LeaseResponses = new LeaseResponseTimes(context);
         Use(start.Store);
         _microseconds = start.Microseconds;
         _done = Last = start.Initial.Applied;
@@ -69,6 +73,8 @@ internal sealed class Applier
 
     /// <summary>The state machine; null while a snapshot is being loaded.</summary>
     public KvStore? Store => _store;
+
+    public LeaseResponseTimes LeaseResponses { get; }
 
     /// <summary>A token that is cancelled when <see cref="Store"/> is discarded to make room for a snapshot.</summary>
     public CancellationToken Dropped => _dropped.Token;
@@ -226,6 +232,11 @@ internal sealed class Applier
                 _isInEntry = false;
                 Entry ended = _entries.Current;
                 ReportIfSlow(ended);
+                if (_store!.LeaseStarts != _leaseStarts)
+                {
+                    LeaseResponses.Add(batch, ended.Origin.Node);
+                }
+
                 _writes.EntryApplied(ended, result);
                 if (ended.Id.Index == batch.LastIndex)
                 {
@@ -248,9 +259,10 @@ internal sealed class Applier
                 _entries.MoveNext();
                 Entry entry = _entries.Current;
                 _entryStartUs = _context.Options.Observer is null ? 0 : _microseconds();
+                _leaseStarts = _store!.LeaseStarts;
 
                 // An entry that is not a command only advances the applied index and the cluster time.
-                _store!.Begin(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
+                _store.Begin(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
                 _isInEntry = true;
             }
 

@@ -201,7 +201,8 @@ internal sealed class ModelStore(CoverageCounters coverage)
         }
 
         long left = Leases.Count + Keys.Live.Count - expire.Work;
-        while (Leases.Count + Keys.Live.Count > left && Leases.Values.MinBy(lease => (lease.EndMs, lease.Id)) is { } first && first.EndMs <= Keys.NowMs)
+        while (Leases.Count + Keys.Live.Count > left && Leases.Values.MinBy(lease => (lease.EndMs, lease.Id)) is { } first
+            && first.EndMs <= Math.Min(Keys.NowMs, expire.CutoffMs))
         {
             End(first.Id, hasExpired: true);
         }

@@ -17,6 +17,7 @@ public sealed class KvCommandTests
         new LeaveLockCommand(1, 2, Releases: true).Encode().ToArray(),
         new ReleaseLockCommand("job", 7).Encode().ToArray(),
         new ExpireLeasesCommand(1, Work: 16).Encode().ToArray(),
+        new ExpireLeasesCommand(1, CutoffMs: 2).Encode().ToArray(),
     ];
 
     private static readonly byte[][] Samples =
@@ -91,6 +92,7 @@ public sealed class KvCommandTests
         Assert.Equal("0A010000" + "01000000" + "0100000000000000", Convert.ToHexString(Leases[2]));
         Assert.Equal("0B010000" + "01000000" + "0100000000000000", Convert.ToHexString(Leases[3]));
         Assert.Equal("0B010000" + "02000000" + "0100000000000000" + "1000000000000000", Convert.ToHexString(Leases[7]));
+        Assert.Equal("0B010000" + "03000000" + "0100000000000000" + "E803000000000000" + "0200000000000000", Convert.ToHexString(Leases[8]));
     }
 
     [Fact]

@@ -92,6 +92,21 @@ public sealed class LeaseTests
     }
 
     [Fact]
+    public void Expire_WithACutoff_SparesLeasesThatEndLater()
+    {
+        Grant(7, 1000);
+        Grant(8, 2000);
+        Grant(9, 3000);
+        Expire(term: 1, timeMs: 0);
+        Assert.Equal(1000, _store.FindExpiryCutoff(nowMs: 5000, maxLeases: 1, _ => true));
+        long cutoffMs = _store.FindExpiryCutoff(nowMs: 5000, maxLeases: 10, lease => lease.Id != 8);
+
+        Apply(new ExpireLeasesCommand(1, CutoffMs: cutoffMs).Encode().Span, timeMs: 5000);
+
+        Assert.Equal([8, 9], View().All.Select(lease => lease.Id));
+    }
+
+    [Fact]
     public void Renew_CountsFromNow()
     {
         Grant(7, 1000);

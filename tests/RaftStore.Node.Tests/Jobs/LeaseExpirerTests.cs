@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Tables;
 using RaftStore.Node.Tests.Harness;
@@ -57,9 +58,140 @@ public sealed class LeaseExpirerTests
         Assert.InRange(Leases / (leader.Status.AppliedIndex - beforeIndex), 10, 100);
     }
 
+    [Theory]
+    [InlineData("grant", 5000)]
+    [InlineData("grant", 60_000)]
+    [InlineData("renew", 1000)]
+    [InlineData("renew", 5000)]
+    [InlineData("lock", 2000)]
+    [InlineData("put", 2000)]
+    public void Lease_FollowersLogsHang_LivesItsTtlAfterTheResponse(string request, int ttlMs)
+    {
+        TestNode leader = _cluster.RunUntilLeader();
+        Write(leader, new GrantLeaseCommand(1, request == "renew" ? ttlMs : 1000).Encode());
+        Write(leader, new GrantLeaseCommand(2, 1000).Encode());
+        StallFollowers(true);
+        ValueTask<WriteOutcome> response = Start(leader, request switch
+        {
+            "grant" => new GrantLeaseCommand(0, ttlMs).Encode(),
+            "renew" => new RenewLeasesCommand([1]).Encode(),
+            "lock" => new AcquireLockCommand("job", "me", ttlMs, Ticket: 0, Waits: false).Encode(),
+            _ => PutCommand.Encode("k"u8, "v"u8, lease: LeaseBinding.WithTtl(ttlMs)),
+        });
+        _cluster.Run(1800);
+        StallFollowers(false);
+
+        Assert.Equal(WriteCertainty.Applied, _cluster.Await(response).Certainty);
+        AssertAllEndAfter(leader, ttlMs);
+    }
+
+    [Fact]
+    public void Lease_RenewedThroughALaggingFollower_LivesItsTtlAfterTheResponse()
+    {
+        TestNode leader = _cluster.RunUntilLeader();
+        TestNode follower = _cluster.Followers[0];
+        Write(leader, new GrantLeaseCommand(1, 2000).Encode());
+        ValueTask<WriteOutcome> response = Start(follower, new RenewLeasesCommand([1]).Encode());
+        follower.Step();
+        follower.IsPaused = true;
+        _cluster.Run(3000);
+        follower.IsPaused = false;
+
+        Assert.Equal(KvStatus.Done, _cluster.Await(response).Result.Parts[0].Status);
+        AssertAllEndAfter(leader, ttlMs: 2000);
+    }
+
+    [Fact]
+    public void Lease_RenewedThroughAFollowerThatDies_StillEnds()
+    {
+        TestNode leader = _cluster.RunUntilLeader();
+        TestNode follower = _cluster.Followers[0];
+        Write(follower, new GrantLeaseCommand(1, 2000).Encode());
+        follower.Kill();
+
+        _cluster.RunUntil(() => Count(leader) == 0, "the lease has ended", limitMs: 7500);
+    }
+
+    [Fact]
+    public void Lease_RenewalWaitsForAPausedLeader_IsRenewed()
+    {
+        TestCluster cluster = new(1);
+        TestNode node = cluster.RunUntilLeader();
+        cluster.Await(node.Replica.WriteAsync(new GrantLeaseCommand(1, 2000).Encode(), cluster.NowMs + 1000));
+        cluster.Run(500);
+
+        // After the pause, the event loop runs before the thread that reads the renewal from its socket.
+        cluster.Elapse(3000);
+        cluster.Run(100);
+
+        WriteOutcome renewed = cluster.Await(node.Replica.WriteAsync(new RenewLeasesCommand([1]).Encode(), cluster.NowMs + 1000));
+        Assert.Equal(KvStatus.Done, renewed.Result.Parts[0].Status);
+    }
+
+    // Leases end all the time, so the leader cannot wait for a moment at which none is held back.
+    [Theory]
+    [InlineData(0, 350)]
+    [InlineData(300, 1200)]
+    [InlineData(1200, 4000)]
+    public void Leases_BusyCluster_EndAfterTheirTtlAndSoon(int syncMs, int maxLateMs)
+    {
+        TestNode leader = _cluster.RunUntilLeader();
+        Dictionary<long, ValueTask<WriteOutcome>> waiting = [];
+        Dictionary<long, long> respondedMs = [];
+        int ended = 0;
+        for (int id = 1; id <= 1200; id++)
+        {
+            waiting.Add(id, Start(_cluster.Nodes[id % 3], new GrantLeaseCommand(id, 1000).Encode()));
+            StallFollowers(syncMs > 0 && id % (syncMs / 10) != 0);
+            _cluster.Run(10);
+            foreach (long done in waiting.Keys.Where(lease => waiting[lease].IsCompleted).ToArray())
+            {
+                waiting.Remove(done);
+                respondedMs.Add(done, _cluster.NowMs);
+            }
+
+            LeasesView leases = leader.Replica.View!.Table<LeasesView>();
+            foreach (long gone in respondedMs.Keys.Where(lease => leases.Find(lease) is null).ToArray())
+            {
+                Assert.InRange(_cluster.NowMs - respondedMs[gone], 990, 1000 + maxLateMs);
+                respondedMs.Remove(gone);
+                ended++;
+            }
+        }
+
+        Assert.InRange(ended, 600, 1200);
+    }
+
+    // An older member would stop at an entry with a cutoff.
+    [Fact]
+    public void Lease_RulesNotFinalized_EndsWithoutACutoff()
+    {
+        TestCluster cluster = new(3, options => options with { MaxRulesVersion = RulesVersion.V5 });
+        TestNode leader = cluster.RunUntilLeader();
+        byte[] withCutoff = new ExpireLeasesCommand(leader.Status.Term, CutoffMs: 0).Encode()[..16].ToArray();
+        cluster.Filter = (_, _, _, frame) => frame.AsSpan().IndexOf(withCutoff) < 0;
+        cluster.Await(leader.Replica.WriteAsync(new GrantLeaseCommand(1, 1000).Encode(), cluster.NowMs + 1000));
+
+        cluster.RunUntil(() => Count(leader) == 0, "the lease has ended", limitMs: 1200);
+    }
+
     private static int Count(TestNode node) => node.Replica.View!.Table<LeasesView>().All.Count();
 
     private TestNode? Next(TestNode old) => _cluster.Nodes.Find(node => node != old && node.Status.Role == Raft.RaftRole.Leader);
+
+    private ValueTask<WriteOutcome> Start(TestNode node, ReadOnlyMemory<byte> command)
+        => node.Replica.WriteAsync(command, _cluster.NowMs + TestCluster.WriteTimeoutMs);
+
+    private void Write(TestNode node, ReadOnlyMemory<byte> command) => Assert.Equal(KvStatus.Done, _cluster.Await(Start(node, command)).Result.Status);
+
+    private void StallFollowers(bool isStalled) => _cluster.Nodes.ForEach(node => node.IsDiskStalled = isStalled && node.Status.Role != Raft.RaftRole.Leader);
+
+    private void AssertAllEndAfter(TestNode leader, int ttlMs)
+    {
+        long respondedMs = _cluster.NowMs;
+        _cluster.RunUntil(() => Count(leader) == 0, "the leases have ended", limitMs: ttlMs + 300);
+        Assert.InRange(_cluster.NowMs - respondedMs, ttlMs - 10, ttlMs + 300);
+    }
 
     private void Grant(TestNode node, long ttlMs)
     {
