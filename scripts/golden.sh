@@ -98,7 +98,8 @@ round() {
   call root PUT "/v1/quotas?prefix64=_w" '{"maxKeys":0}' "Idempotency-Key: binary-$1"
   call root DELETE "/v1/quotas?prefix=ada/quota/$(($1 - 1))/"
 
-  call ada POST /v1/auth/login '{"user":"ada","password":"secret"}'
+  # More logins than rules version 5 keeps. curl repeats the request for each fragment, and does not send the fragment.
+  call ada POST '/v1/auth/login#[1-1001]' '{"user":"ada","password":"secret"}'
   call root POST /v1/auth/tokens '{"name":"machine'"$1"'","roles":["ada"]}'
   call root PATCH /v1/cluster/settings '{"historyAge":"'"$1"'000h"}'
   call root POST /v1/compact '{"revision":'"$(($(call root GET /v1/status | field revision) - 3))"'}'

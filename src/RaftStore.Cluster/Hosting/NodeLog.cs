@@ -105,6 +105,11 @@ internal static partial class NodeLog
         + "historyPercent or the quota (applied index {AppliedIndex})")]
     public static partial void HistoryEvicted(ILogger log, long revision, long appliedIndex);
 
+    [LoggerMessage(2344, LogLevel.Warning,
+        "The user {User} has {Logins} logins, so each new one ends an older one. Reuse tokens, shorten --login-ttl, raise the quota, or finalize a pending "
+        + "upgrade (applied index {AppliedIndex})")]
+    public static partial void LoginEvicted(ILogger log, string? user, int logins, long appliedIndex);
+
     [LoggerMessage(2340, LogLevel.Warning,
         "The store is nearly full: it uses {UsedBytes} bytes of a quota of {LimitBytes}. At the quota, puts are refused. Delete keys, or raise --max-memory "
         + "of the smallest voter, and the setting quotaBytes or --quota if you set them (applied index {AppliedIndex})")]

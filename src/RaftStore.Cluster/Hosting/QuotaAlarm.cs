@@ -1,17 +1,20 @@
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.Tables;
 
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>Logs when the store is nearly full, before puts are refused. To avoid repeated warnings, the threshold for clearing the alarm is lower than the
-/// threshold for raising it. It also logs, at most once an hour, that history was compacted for lack of space. Not thread-safe.</summary>
+/// threshold for raising it. It also logs that history was compacted, or that logins ended, for lack of space. Not thread-safe.</summary>
 /// <param name="ownBytes">The node's own quota; 0 for none.</param>
 internal sealed class QuotaAlarm(ILogger log, long ownBytes)
 {
     private const int QuietPercent = 85;
 
     private readonly LogThrottle _evictions = new(intervalMs: 3_600_000);
+    private readonly LogThrottle _loginEvictions = new(intervalMs: 60_000);
     private long _evictedRevision;
+    private long _evictedLogins;
     private bool _isOn;
 
     /// <summary>Logs if the store has crossed a threshold since the last call.</summary>
@@ -23,6 +26,13 @@ internal sealed class QuotaAlarm(ILogger log, long ownBytes)
         }
 
         _evictedRevision = view.EvictedRevision;
+        LoginEvictions logins = view.Table<LoginsView>().Evictions;
+        if (logins.Count > _evictedLogins && _loginEvictions.TryPass(view.ClusterTimeMs, out _))
+        {
+            NodeLog.LoginEvicted(log, view.Table<AuthView>().Find(logins.Account)?.Name, logins.Logins, view.AppliedIndex);
+        }
+
+        _evictedLogins = logins.Count;
         QuotaUsage use = QuotaUsage.Of(view, ownBytes);
         if (!_isOn && use.IsNearlyFull)
         {

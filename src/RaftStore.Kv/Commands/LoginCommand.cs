@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Records a login. A node checks the password, then proposes this command under the cluster's own account.</summary>
 /// <param name="Login">The login.</param>
-/// <param name="NowMs">The current time, in milliseconds since 1970. The command removes the logins that have expired by this time.</param>
+/// <param name="NowMs">The current time, in milliseconds since 1970. The command removes logins that have expired by this time.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 18, format 1, flags 0, 0
@@ -20,6 +20,12 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICommand<LoginCommand>, IKvCommand
 {
+    /// <summary>Maximum number of expired logins that one command removes. Removing this many takes a few milliseconds.</summary>
+    private const int MaxRemovals = 1000;
+
+    /// <summary>Beyond <see cref="LoginTable.GuaranteedCount"/> for each user, all logins together may take the quota divided by this.</summary>
+    private const int QuotaDivisor = 8;
+
     static byte ICommand<LoginCommand>.Kind => 18;
 
     /// <inheritdoc/>
@@ -56,13 +62,31 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
 
     KvResult ICommand<LoginCommand>.Apply(ApplyContext entry)
     {
-        // A full store still accepts logins, so that an operator can free space. Logins cannot use much space, because their number is limited.
-        LoginTable logins = entry.State.Tables.Get<LoginTable>();
+        // A full store still accepts logins, so that an operator can free space.
+        KvState state = entry.State;
+        LoginTable logins = state.Tables.Get<LoginTable>();
         if (NowMs > 0 || logins.Contains(Login.Hash))
         {
-            logins.Add(Login, NowMs);
+            bool isV6 = state.Rules >= RulesVersion.V6;
+            logins.RemoveExpired(NowMs, isV6 ? MaxRemovals : int.MaxValue);
+            bool isNew = logins.Remove(Login.Hash) != Login.Account;
+            int own = logins.CountOf(Login.Account);
+            if (isNew && own >= LoginTable.GuaranteedCount && !(isV6 && HasCapacity(state, logins, own)))
+            {
+                logins.Evict(Login.Account);
+            }
+
+            logins.Add(Login with { UsedIndex = isV6 ? state.AppliedIndex : 0 });
         }
 
         return entry.Unchanged(KvStatus.Done);
+    }
+
+    /// <summary>True if a user may have one more login. A user may take half of the logins' share that the other users leave free.</summary>
+    private static bool HasCapacity(KvState state, LoginTable logins, long own)
+    {
+        long quotaBytes = state.Limits.EffectiveQuotaBytes;
+        return own * LoginsView.StoredBytesEach < (quotaBytes / QuotaDivisor) - logins.StoredBytes
+            && state.LiveBytes + LoginsView.StoredBytesEach <= quotaBytes;
     }
 }

@@ -10,69 +10,98 @@ namespace RaftStore.Kv.Tables;
 /// <param name="ExpiresMs">When the token expires, in milliseconds since 1970.</param>
 public readonly record struct LoginSession(UInt128 Hash, long Account, long SecretRevision, long ExpiresMs)
 {
+    /// <summary>The entry that created or last extended the login; 0 if that was before <see cref="RulesVersion.V6"/>.</summary>
+    internal long UsedIndex { get; init; }
+
     /// <summary>False if a field is out of range.</summary>
-    internal bool IsValid => this is { Account: > AuthAccount.ClusterNumber, SecretRevision: >= 0, ExpiresMs: > 0 };
+    internal bool IsValid => this is { Account: > AuthAccount.ClusterNumber, SecretRevision: >= 0, ExpiresMs: > 0, UsedIndex: >= 0 };
 }
 
 /// <summary>All logins that have not ended.</summary>
 internal sealed class LoginTable : StateTable
 {
-    /// <summary>Maximum number of logins of one user. At the limit, a new login evicts the login that expires soonest.</summary>
-    internal const int MaxCount = 1000;
+    /// <summary>The number of logins that every user may have, even in a full store. Before <see cref="RulesVersion.V6"/>, no user may have more.</summary>
+    internal const int GuaranteedCount = 1000;
 
     private readonly SortedSet<(long ExpiresMs, UInt128 Hash)> _order = [];
-    private readonly SortedDictionary<long, SortedSet<(long ExpiresMs, UInt128 Hash)>> _byAccount = [];
+
+    // Each user's logins, in the order of their eviction.
+    private readonly SortedDictionary<long, SortedSet<(long UsedIndex, long ExpiresMs, UInt128 Hash)>> _byAccount = [];
     private ImmutableSortedDictionary<UInt128, LoginSession> _logins = ImmutableSortedDictionary<UInt128, LoginSession>.Empty;
     private UInt128 _sum;
+    private LoginEvictions _evictions;
     private LoginsView? _view;
 
     /// <inheritdoc/>
     internal override long StoredBytes => (long)_logins.Count * LoginsView.StoredBytesEach;
 
-    internal override TableView Freeze() => _view ??= new LoginsView(_logins, _sum);
+    internal override TableView Freeze() => _view ??= new LoginsView(_logins, _sum, _evictions);
 
     internal bool Contains(UInt128 hash) => _logins.ContainsKey(hash);
+
+    internal int CountOf(long account) => _byAccount.GetValueOrDefault(account)?.Count ?? 0;
 
     /// <summary>Ends all logins.</summary>
     internal void Clear()
     {
-        foreach (LoginSession login in _logins.Values)
-        {
-            Remove(login);
-        }
-
-        _view = null;
+        _order.Clear();
+        _byAccount.Clear();
+        (_logins, _sum, _view) = (_logins.Clear(), UInt128.Zero, null);
     }
 
-    /// <summary>Adds a login, and removes expired ones.</summary>
-    /// <param name="nowMs">The time of the login, in milliseconds since 1970.</param>
-    internal void Add(LoginSession login, long nowMs)
+    /// <summary>Removes expired logins, oldest first.</summary>
+    /// <param name="nowMs">The time in milliseconds since 1970.</param>
+    /// <param name="maxCount">Maximum number of logins to remove.</param>
+    internal void RemoveExpired(long nowMs, int maxCount)
     {
-        while (_order.Count > 0 && _order.Min.ExpiresMs <= nowMs)
+        while (maxCount-- > 0 && _order.Count > 0 && _order.Min.ExpiresMs <= nowMs)
         {
-            Remove(_logins[_order.Min.Hash]);
+            Remove(_order.Min.Hash);
         }
+    }
 
-        if (_logins.TryGetValue(login.Hash, out LoginSession same))
-        {
-            Remove(same);
-        }
+    /// <summary>Ends the least recently used login of a user, who must have one.</summary>
+    internal void Evict(long account)
+    {
+        _evictions = new LoginEvictions(_evictions.Count + 1, account, CountOf(account));
+        Remove(_byAccount[account].Min.Hash);
+    }
 
-        if (_byAccount.TryGetValue(login.Account, out SortedSet<(long ExpiresMs, UInt128 Hash)>? own) && own.Count == MaxCount)
-        {
-            Remove(_logins[own.Min.Hash]);
-        }
-
-        if (!_byAccount.TryGetValue(login.Account, out own))
+    /// <summary>Adds a login whose token is not in the table.</summary>
+    internal void Add(LoginSession login)
+    {
+        if (!_byAccount.TryGetValue(login.Account, out var own))
         {
             _byAccount.Add(login.Account, own = []);
         }
 
-        own.Add((login.ExpiresMs, login.Hash));
+        own.Add((login.UsedIndex, login.ExpiresMs, login.Hash));
         _logins = _logins.Add(login.Hash, login);
         _order.Add((login.ExpiresMs, login.Hash));
         _sum = unchecked(_sum + LoginsView.HashOf(login));
         _view = null;
+    }
+
+    /// <summary>Removes a login, if it exists.</summary>
+    /// <returns>The login's user; 0 if there was no such login.</returns>
+    internal long Remove(UInt128 hash)
+    {
+        if (!_logins.TryGetValue(hash, out LoginSession login))
+        {
+            return 0;
+        }
+
+        _logins = _logins.Remove(hash);
+        _order.Remove((login.ExpiresMs, hash));
+        _byAccount[login.Account].Remove((login.UsedIndex, login.ExpiresMs, hash));
+        if (CountOf(login.Account) == 0)
+        {
+            _byAccount.Remove(login.Account);
+        }
+
+        _sum = unchecked(_sum - LoginsView.HashOf(login));
+        _view = null;
+        return login.Account;
     }
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
@@ -82,24 +111,16 @@ internal sealed class LoginTable : StateTable
             return false;
         }
 
-        Add(login, nowMs: 0);
+        Add(login);
         return true;
     }
-
-    private void Remove(LoginSession login)
-    {
-        _logins = _logins.Remove(login.Hash);
-        _order.Remove((login.ExpiresMs, login.Hash));
-        SortedSet<(long ExpiresMs, UInt128 Hash)> own = _byAccount[login.Account];
-        own.Remove((login.ExpiresMs, login.Hash));
-        if (own.Count == 0)
-        {
-            _byAccount.Remove(login.Account);
-        }
-
-        _sum = unchecked(_sum - LoginsView.HashOf(login));
-    }
 }
+
+/// <summary>The logins that ended early because their user had too many. Not replicated.</summary>
+/// <param name="Count">How many ended since the store was loaded.</param>
+/// <param name="Account">The user of the last one.</param>
+/// <param name="Logins">How many logins that user had.</param>
+public readonly record struct LoginEvictions(long Count, long Account, int Logins);
 
 /// <summary>All logins as of one applied index.</summary>
 /// <remarks>
@@ -109,6 +130,7 @@ internal sealed class LoginTable : StateTable
 /// 16  i64   the user's number
 /// 24  i64   the revision of the password
 /// 32  i64   when it ends, in milliseconds since 1970
+/// 40  i64   the entry that created or last extended it; omitted if that was before rules version 6
 /// </code>
 /// </remarks>
 public sealed class LoginsView : TableView
@@ -120,11 +142,15 @@ public sealed class LoginsView : TableView
 
     private readonly ImmutableSortedDictionary<UInt128, LoginSession> _logins;
 
-    internal LoginsView(ImmutableSortedDictionary<UInt128, LoginSession> logins, UInt128 sum)
+    internal LoginsView(ImmutableSortedDictionary<UInt128, LoginSession> logins, UInt128 sum, LoginEvictions evictions)
     {
         _logins = logins;
         Hash = sum;
+        Evictions = evictions;
     }
+
+    /// <inheritdoc cref="LoginEvictions"/>
+    public LoginEvictions Evictions { get; }
 
     internal override uint Id => 6;
 
@@ -143,7 +169,7 @@ public sealed class LoginsView : TableView
     internal static bool TryRead(ReadOnlySpan<byte> record, out LoginSession login)
     {
         login = default;
-        if (record.Length != RecordBytes)
+        if (record.Length is not (RecordBytes or RecordBytes + sizeof(long)))
         {
             return false;
         }
@@ -152,17 +178,21 @@ public sealed class LoginsView : TableView
             BinaryPrimitives.ReadUInt128LittleEndian(record),
             Account: BinaryPrimitives.ReadInt64LittleEndian(record[16..]),
             SecretRevision: BinaryPrimitives.ReadInt64LittleEndian(record[24..]),
-            ExpiresMs: BinaryPrimitives.ReadInt64LittleEndian(record[32..]));
-        return login.IsValid;
+            ExpiresMs: BinaryPrimitives.ReadInt64LittleEndian(record[32..]))
+        {
+            UsedIndex = record.Length > RecordBytes ? BinaryPrimitives.ReadInt64LittleEndian(record[RecordBytes..]) : 0,
+        };
+        return login.IsValid && (record.Length == RecordBytes || login.UsedIndex > 0);
     }
 
     private static byte[] ToRecord(LoginSession login)
     {
-        byte[] record = new byte[RecordBytes];
+        byte[] record = new byte[RecordBytes + sizeof(long)];
         BinaryPrimitives.WriteUInt128LittleEndian(record, login.Hash);
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(16), login.Account);
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(24), login.SecretRevision);
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(32), login.ExpiresMs);
-        return record;
+        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(RecordBytes), login.UsedIndex);
+        return login.UsedIndex > 0 ? record : record[..RecordBytes];
     }
 }

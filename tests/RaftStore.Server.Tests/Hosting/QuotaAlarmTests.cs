@@ -2,6 +2,7 @@ using RaftStore.Cluster.Hosting;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Store;
+using RaftStore.Kv.Tables;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Hosting;
@@ -54,6 +55,24 @@ public sealed class QuotaAlarmTests
         }
 
         Assert.Contains("historyPercent", Assert.Single(log.Lines), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Logins_EndedForLackOfSpace_AreLoggedOnce()
+    {
+        using LineLogger log = new();
+        QuotaAlarm alarm = new(log, ownBytes: 0);
+        KvStore store = new();
+        Apply(store, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("quotaBytes")!, 1 << 20)]));
+
+        for (uint token = 1; token <= 1010; token++)
+        {
+            Apply(store, new LoginCommand(new LoginSession(token, Account: 3, SecretRevision: 0, ExpiresMs: 1000), NowMs: 1).Encode().Span);
+            alarm.Check(store.Current);
+            Assert.Equal(token <= 1000, log.Lines.IsEmpty);
+        }
+
+        Assert.Contains("has 1000 logins", Assert.Single(log.Lines), StringComparison.Ordinal);
     }
 
     private static void Apply(KvStore store, ReadOnlySpan<byte> command)
