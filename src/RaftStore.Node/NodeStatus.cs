@@ -108,6 +108,12 @@ public sealed record NodeStatus
     /// <summary>How much disk space is missing for a snapshot; null if there is enough.</summary>
     public DiskShortage? DiskShortage { get; init; }
 
+    /// <summary>True if this node's disk is full, or if this node knows that puts fail because the disks of other voters are.</summary>
+    public bool HasDiskAlarm { get; init; }
+
+    /// <summary>The last revision up to which this node, as the leader, compacted history for lack of disk space; 0 if it never has.</summary>
+    public long DiskCompactedRevision { get; init; }
+
     /// <summary>False while the process is low on memory, according to <see cref="Runtime.Replica.ReportMemory"/>. A leader that is low on memory refuses
     /// puts.</summary>
     public required bool HasMemory { get; init; }

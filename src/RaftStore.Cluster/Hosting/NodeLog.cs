@@ -105,6 +105,11 @@ internal static partial class NodeLog
         + "historyPercent or the quota (applied index {AppliedIndex})")]
     public static partial void HistoryEvicted(ILogger log, long revision, long appliedIndex);
 
+    [LoggerMessage(2345, LogLevel.Warning,
+        "Compacting history up to revision {Revision}, because the store takes more than a third of the disk space of a voter. Watches cannot resume "
+        + "before that revision. To keep more history, enlarge the smallest disk (applied index {AppliedIndex})")]
+    public static partial void CompactedForDisk(ILogger log, long revision, long appliedIndex);
+
     [LoggerMessage(2344, LogLevel.Warning,
         "The user {User} has {Logins} logins, so each new one ends an older one. Reuse tokens, shorten --login-ttl, raise the quota, or finalize a pending "
         + "upgrade (applied index {AppliedIndex})")]

@@ -1,3 +1,4 @@
+using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Node;
@@ -21,6 +22,7 @@ internal sealed class StatusLogger
     private readonly Action<string> _onRemoved;
     private readonly LeaderChangeFilter _leaderChanges;
     private readonly QuotaAlarm _quota;
+    private readonly LogThrottle _diskCompactions = new(intervalMs: 3_600_000);
     private NodeStatus _seen;
     private RulesVersion _rules;
 
@@ -87,6 +89,11 @@ internal sealed class StatusLogger
         if (_replica.View is { } view)
         {
             _quota.Check(view);
+            if (_seen.DiskCompactedRevision != before.DiskCompactedRevision && _diskCompactions.TryPass(view.ClusterTimeMs, out _))
+            {
+                NodeLog.CompactedForDisk(_log, _seen.DiskCompactedRevision, view.AppliedIndex);
+            }
+
             if (view.Rules > _rules)
             {
                 _rules = view.Rules;

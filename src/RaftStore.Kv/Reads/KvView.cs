@@ -27,6 +27,9 @@ public sealed class KvView
     /// <summary>The oldest readable revision.</summary>
     public long CompactedRevision => Summary.CompactedRevision;
 
+    /// <summary>The revision to compact at in order to drop the older half of the readable revisions.</summary>
+    public long MiddleRevision => Revision - ((Revision - CompactedRevision) / 2);
+
     /// <summary>True if the store has ever been compacted, even at revision 0.</summary>
     public bool IsCompacted => CompactedRevision > 0 || Table<CompactionView>().Count > 0;
 

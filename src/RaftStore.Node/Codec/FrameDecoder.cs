@@ -180,6 +180,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             AcceptsTraces = record.AcceptsTraces,
             MaxRulesVersion = (RulesVersion)record.MaxRulesVersion,
             MemoryQuotaBytes = record.MemoryQuotaBytes,
+            DiskQuotaBytes = record.DiskQuotaBytes,
         };
         if (!record.IsLeader)
         {

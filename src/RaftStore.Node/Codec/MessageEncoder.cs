@@ -165,6 +165,7 @@ internal static class MessageEncoder
         RequestId = response.Id,
         MaxRulesVersion = (int)response.MaxRulesVersion,
         MemoryQuotaBytes = response.MemoryQuotaBytes,
+        DiskQuotaBytes = response.DiskQuotaBytes,
         IsLeader = response.View is not null,
         AcceptsTraces = response.AcceptsTraces,
         CommitIndex = response.View?.CommitIndex ?? 0,

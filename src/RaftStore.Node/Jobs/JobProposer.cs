@@ -33,11 +33,12 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
     /// <summary>Proposes an entry without a command, which only advances the cluster time and drops history.</summary>
     /// <param name="freesSpace">True if applying the entry frees space in the store. An entry that frees space may use part of the log space that is reserved
     /// for a full disk.</param>
-    public bool TryProposeEmpty(bool freesSpace) => IsFree && TryPropose(default, freesSpace);
+    public bool TryProposeEmpty(bool freesSpace) => TryPropose(default, freesSpace);
 
-    private bool TryPropose(ReadOnlyMemory<byte> command, bool freesSpace)
+    /// <summary>Proposes an encoded command, as <see cref="TryPropose{TCommand}"/> does.</summary>
+    public bool TryPropose(ReadOnlyMemory<byte> command, bool freesSpace)
     {
-        if ((context.IsLowOnMemory && !freesSpace) || !log.HasSpaceFor(LogState.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace))
+        if (!IsFree || (context.IsLowOnMemory && !freesSpace) || !log.HasSpaceFor(LogState.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace))
         {
             return false;
         }

@@ -45,6 +45,7 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
             AcceptsTraces = context.IsTracing,
             MaxRulesVersion = context.Options.MaxRulesVersion,
             MemoryQuotaBytes = context.Options.MemoryQuotaBytes,
+            DiskQuotaBytes = context.DiskQuotaBytes,
         });
 
     private ClusterView LocalView()

@@ -66,6 +66,7 @@ internal sealed class LoopComponents
             new InitialRulesProposer(context),
             _writes,
             new AutoCompactor(context, CreateProposer(), Applier),
+            new DiskCompactor(context, _rpc, CreateProposer(), Applier),
             Applier.LeaseResponses,
             new LeaseExpirer(context, CreateProposer(), Applier),
             new RulesVersionPoller(context, _rpc),

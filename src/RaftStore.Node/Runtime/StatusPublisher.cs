@@ -8,6 +8,9 @@ namespace RaftStore.Node.Runtime;
 /// Only the event loop writes the status; any thread may read it.</summary>
 internal sealed class StatusPublisher
 {
+    /// <summary>How long the disk alarm stays after a refused write. A follower learns only from refusals that the other voters' disks are full.</summary>
+    private const int DiskAlarmMs = 5000;
+
     private readonly LoopContext _context;
     private readonly LogState _log;
     private readonly StateRepair _repair;
@@ -54,6 +57,7 @@ internal sealed class StatusPublisher
             && ReferenceEquals(old.RefusedSnapshot, _context.RefusedSnapshot)
             && ReferenceEquals(old.DamagedSnapshot, _context.DamagedSnapshot)
             && ReferenceEquals(old.DamagedLog, _context.DamagedLog)
+            && old.HasDiskAlarm == HasDiskAlarm() && old.DiskCompactedRevision == _context.DiskCompactedRevision
             && old.HasMemory != _context.IsLowOnMemory
             && old.SmallMembers == _context.SmallMembers
             && old.Repair == _repair.Status;
@@ -101,6 +105,8 @@ internal sealed class StatusPublisher
             QuorumRoundTripMs = core.QuorumRoundTripMs,
             HasLogSpace = _log.HasSpace,
             DiskShortage = _log.Shortage,
+            HasDiskAlarm = HasDiskAlarm(),
+            DiskCompactedRevision = _context.DiskCompactedRevision,
             HasMemory = !_context.IsLowOnMemory,
             SmallMembers = _context.SmallMembers,
             Divergence = _context.Divergence,
@@ -116,6 +122,8 @@ internal sealed class StatusPublisher
     private NodeId VisibleLeader() => _context.IsLeader && !_context.Core.IsEstablishedLeader ? NodeId.None : _context.Core.Leader;
 
     private bool IsChangingLeader() => _context.Core.ExpectsLeader && VisibleLeader().IsNone;
+
+    private bool HasDiskAlarm() => !_log.HasSpace || !_context.Core.HasCapacityOnMajority || _context.DiskRefusalMs > _context.NowMs - DiskAlarmMs;
 
     private long FreshAsOfMs() => _context.Core.StalenessMs(_context.NowMs) is >= 0 and long staleness ? _context.NowMs - staleness : -1;
 

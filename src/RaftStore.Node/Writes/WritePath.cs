@@ -347,6 +347,7 @@ internal sealed class WritePath : LoopComponent
     private void Finish(WriteWaiter write, WriteOutcome outcome)
     {
         _context.Counters.RefusedWrites += outcome.Reason is RefusalReason.Overloaded or RefusalReason.DiskFull or RefusalReason.LowOnMemory ? 1 : 0;
+        _context.DiskRefusalMs = outcome.Reason == RefusalReason.DiskFull ? _context.NowMs : _context.DiskRefusalMs;
         write.Trace?.End(outcome.Reason);
         _context.Deadlines.Remove(write);
         _context.ReleaseBytes(write);

@@ -10,7 +10,8 @@ internal static class Alarms
     public static IEnumerable<AlarmType> Of(NodeService node)
     {
         // IsFull alone does not raise the alarm, because a single oversized value can set IsFull while the store still has plenty of space.
-        if (node.View is { } view && (view.Limits.IsReadOnly || (view.IsFull && QuotaUsage.Of(view, ownBytes: 0).IsNearlyFull)))
+        if (node.Status.HasDiskAlarm
+            || (node.View is { } view && (view.Limits.IsReadOnly || (view.IsFull && QuotaUsage.Of(view, ownBytes: 0).IsNearlyFull))))
         {
             yield return AlarmType.Nospace;
         }

@@ -1,4 +1,5 @@
 using RaftStore.Kv;
+using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
@@ -226,6 +227,63 @@ public sealed class NodeCapacityTests
         Assert.Equal(KvStatus.Done, Do(cluster, CompactCommand.Encode(cluster.Leader.Replica.View!.Revision)).Result.Status);
 
         cluster.RunUntil(() => away.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex && away.Status.HasLogSpace, "it has caught up");
+    }
+
+    // Defect: the history of one key filled the disk, and puts failed until somebody compacted.
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(1, true)]
+    [InlineData(3, false)]
+    public void History_OutgrowsASmallDisk_GivesWayBeforeAPutIsRefused(int nodes, bool hasUsers)
+    {
+        TestCluster cluster = new(nodes, segmentBytes: 256 << 10);
+        TestNode leader = cluster.RunUntilLeader();
+        Assert.All(nodes == 1 ? cluster.Nodes : cluster.Followers, node => node.Disk.CapacityBytes = 6 << 20);
+        Assert.Equal(KvStatus.Done, Do(cluster, new AuthChange(0, hasUsers).Encode().ToArray()).Result.Status);
+        byte[] put = AuthorizedCommand.Encode(AuthAccount.ClusterNumber, TestCluster.Put("k", new string('x', 4000))).ToArray();
+
+        for (int i = 0; i < 1200; i++)
+        {
+            WriteOutcome outcome = Do(cluster, put);
+            Assert.True(outcome is { Certainty: WriteCertainty.Applied, Result.Status: KvStatus.Done }, $"write {i}: {outcome}");
+            cluster.Run(40);
+        }
+
+        Assert.Equal(leader.Replica.View!.CompactedRevision, leader.Status.DiskCompactedRevision);
+        Assert.InRange(leader.Replica.View.HistoryBytes, 500 << 10, 3 << 20);
+    }
+
+    [Fact]
+    public void History_SmallBesideKeysThatFillTheDisk_IsKept()
+    {
+        TestCluster cluster = new(1, segmentBytes: 256 << 10);
+        TestNode node = cluster.RunUntilLeader();
+        cluster.Await(cluster.Write(node, "large", new string('x', 200_000)));
+        Assert.All(Enumerable.Range(0, 3), _ => cluster.Await(cluster.Write(node, "k", new string('x', 4000))));
+
+        Fullness.Fill(cluster, freeBytes: 0);
+        cluster.Run(2000);
+
+        Assert.Equal(0, node.Replica.View!.CompactedRevision);
+    }
+
+    [Fact]
+    public void Alarm_MostDisksFull_IsOnEveryNodeThatRefusesPuts()
+    {
+        TestCluster cluster = new(5, WithShortWindow, segmentBytes: 256 << 10);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode healthy = cluster.Followers[0];
+        Assert.DoesNotContain(cluster.Nodes, node => node.Status.HasDiskAlarm);
+        Assert.All(cluster.Followers.Skip(1), node => node.Disk.CapacityBytes = node.Disk.UsedBytes);
+        cluster.Run(500);
+
+        Assert.Equal(RefusalReason.DiskFull, cluster.Await(cluster.Write(healthy, "k", "v")).Reason);
+        Assert.All(cluster.Nodes, node => Assert.True(node.Status.HasDiskAlarm));
+        cluster.Run(10_000);
+        Assert.True(leader.Status.HasDiskAlarm);
+
+        Fullness.End(cluster);
+        cluster.RunUntil(() => !cluster.Nodes.Exists(node => node.Status.HasDiskAlarm), "the alarm is off");
     }
 
     // As in production, the entries in flight to a follower fit into the reserve.

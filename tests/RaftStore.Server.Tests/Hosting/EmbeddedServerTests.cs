@@ -156,6 +156,24 @@ public sealed class EmbeddedServerTests : IDisposable
         Assert.Empty(_data.EnumerateFileSystemInfos());
     }
 
+    [Fact]
+    public async Task Disk_Full_RaisesEtcdsAlarmUntilThereIsSpace()
+    {
+        MemoryFileSystem disk = new();
+        await using RaftStoreServer server = await RaftStoreServer.StartAsync(new RaftStoreServerOptions { DataDirectory = "/data", FileSystem = disk });
+        await PutAsync(server, "key", "value");
+
+        disk.CapacityBytes = disk.UsedBytes;
+        await TestServer.UntilAsync(async () => !await IsHealthyAsync(), "the node is unhealthy");
+        using HttpResponseMessage alarms = await _client.PostAsync(new Uri(server.ClientUrls[0], "/v3/maintenance/alarm"), new StringContent("{}"));
+        Assert.Contains("NOSPACE", await alarms.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+
+        disk.CapacityBytes = long.MaxValue;
+        await TestServer.UntilAsync(IsHealthyAsync, "the node is healthy");
+
+        async Task<bool> IsHealthyAsync() => (await _client.GetAsync(new Uri(server.ClientUrls[0], "/health?serializable=true"))).IsSuccessStatusCode;
+    }
+
     private async Task<int> FindLeaderAsync(RaftStoreServer server)
     {
         string? leader = null;

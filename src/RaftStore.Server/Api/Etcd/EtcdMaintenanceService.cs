@@ -64,7 +64,7 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         });
     }
 
-    /// <summary>Lists, raises or clears alarms. An alarm means that the store is full or that this node's data is corrupt. Alarms normally clear automatically
+    /// <summary>Lists, raises or clears alarms. An alarm means that the store or a disk is full, or that this node's data is corrupt. Alarms normally clear
     /// when their cause is gone. The NOSPACE alarm stays active if an operator or <see cref="NodeQuota"/> has made the store read-only. As in etcd, the
     /// response names the alarm that the request raised or cleared.</summary>
     public async Task<AlarmResponse> AlarmAsync(EtcdCall call, AlarmRequest request)
