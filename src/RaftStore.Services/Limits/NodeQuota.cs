@@ -31,6 +31,13 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
             return false;
         }
 
+        // Tenants cannot compact, so their history must not stop the cluster. Without tenants, history fills the quota as in etcd, whose runbooks expect that.
+        if (view.Table<QuotasView>().All.Count > 0 && view.LiveBytes + moreBytes <= settings.QuotaBytes)
+        {
+            await replica.WriteAsync(AuthorizedCommand.Encode(Caller.Cluster.Account, CompactCommand.Encode(view.MiddleRevision)), DeadlineMs);
+            return false;
+        }
+
         // A single oversized value must not make the whole cluster read-only.
         if (!new QuotaUsage(view.UsedBytes, settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
         {

@@ -10,6 +10,21 @@ namespace RaftStore.Server.Tests.Api;
 /// <summary><c>/v1/quotas</c>, and what a quota does to writes on both APIs.</summary>
 public sealed class QuotaApiTests
 {
+    // Defect: the history of a tenant's key made the whole cluster read-only.
+    [Fact]
+    public async Task History_OfATenantFillsTheNodesQuota_IsCompacted()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("quota", "100000"));
+        await OkAsync(server, "PUT /v1/quotas?prefix=a/", """{"maxBytes":10000}""");
+
+        for (int i = 0; i < 40; i++)
+        {
+            await OkAsync(server, "PUT /v1/kv/a/1", new string('v', 5000));
+        }
+
+        Assert.DoesNotContain("NOSPACE", await OkAsync(server, "POST /v3/maintenance/alarm", "{}"), StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Quota_Reached_RefusesWritesOfBothApisAndSaysWhy()
     {
