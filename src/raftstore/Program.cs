@@ -152,7 +152,25 @@ internal static partial class Program
         // Exiting may run out of memory too, which calls this method again.
         if (thrown.Exception is OutOfMemoryException && !Interlocked.Exchange(ref _isOutOfMemory, true))
         {
-            ExitNow(thrown.Exception, isUnhandled: true);
+            if (!IsStartingThread())
+            {
+                ExitNow(thrown.Exception, isUnhandled: true);
+            }
+
+            Volatile.Write(ref _isOutOfMemory, false);
+        }
+    }
+
+    /// <summary>The runtime also throws <see cref="OutOfMemoryException"/> at a limit on threads. The thread pool and the peer listener survive that.</summary>
+    private static bool IsStartingThread()
+    {
+        try
+        {
+            return Environment.StackTrace.Contains("Thread.StartCore(", StringComparison.Ordinal);
+        }
+        catch (OutOfMemoryException)
+        {
+            return false;
         }
     }
 

@@ -285,7 +285,7 @@ internal sealed class NodeHost : ReplicaHost, IAsyncDisposable
             _directory = DataDirectory.Open(Files, _settings.DataPath);
             NodeIdentity? identity = CheckedIdentity(_directory, initialMembers);
             bool isFormed = identity is { State: BootstrapPhase.Formed };
-            BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(_network, _settings.JoinToken, Fail);
+            BootstrapEnvironment environment = BootstrapEnvironment.OfSystem(_network, Time, _settings.JoinToken, Fail);
             Bootstrapper bootstrapper = new(_settings, _directory, identity, initialMembers, environment, _log, Run);
             Volatile.Write(ref _bootstrapper, bootstrapper);
             _listener = new PeerListener(_settings.PeerListen, bootstrapper.Acceptor, _network.Limits, _network.Sockets, _network.Log, Fail);

@@ -97,6 +97,19 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
         return permit.TryGrowTo(bytes) ? permit : null;
     }
 
+    /// <summary>Counts memory that is already allocated, even if it does not fit. If it does not, the owner is evicted as soon as it has stalled.</summary>
+    public Permit AcquireAnyway(IEvictable owner, long bytes)
+    {
+        Permit permit = new(this, owner, transfer: null);
+        lock (_gate)
+        {
+            permit.IsOverdraft = !TryGrant(permit, bytes);
+            Count(permit, bytes - permit.Bytes);
+        }
+
+        return permit;
+    }
+
     /// <summary>Waits for a permit. Waiters are served in order, but those whose request does not fit yet are skipped.</summary>
     /// <returns>Null on timeout, or if the request can never fit.</returns>
     public ValueTask<Permit?> AcquireAsync(object owner, long bytes, TimeSpan timeout, CancellationToken cancellationToken) =>
@@ -107,6 +120,7 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
     {
         Permit permit = new(this, owner, transfer);
         LinkedListNode<(Permit Permit, long Bytes, TaskCompletionSource<Permit?> Granted)> waiter;
+        TaskCompletionSource<Permit?> granted;
         lock (_gate)
         {
             if (TryGrant(permit, bytes) is var isGranted && (isGranted || bytes > _ceilingBytes))
@@ -114,21 +128,21 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
                 return isGranted ? permit : null;
             }
 
-            TaskCompletionSource<Permit?> granted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            granted = new(TaskCreationOptions.RunContinuationsAsynchronously);
             waiter = ServesNewestFirst ? _waiting.AddFirst((permit, bytes, granted)) : _waiting.AddLast((permit, bytes, granted));
         }
 
         using CancellationTokenSource deadline = new(timeout, time);
         using CancellationTokenRegistration timingOut = deadline.Token.Register(Leave);
         using CancellationTokenRegistration cancelling = cancellationToken.Register(Leave);
-        return await waiter.Value.Granted.Task ?? (cancellationToken.IsCancellationRequested ? throw new OperationCanceledException(cancellationToken) : null);
+        return await granted.Task ?? (cancellationToken.IsCancellationRequested ? throw new OperationCanceledException(cancellationToken) : null);
 
         void Leave()
         {
             lock (_gate)
             {
                 waiter.List?.Remove(waiter);
-                waiter.Value.Granted.TrySetResult(null);
+                granted.TrySetResult(null);
             }
         }
     }
@@ -172,6 +186,11 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
 
     private void Count(Permit permit, long bytes)
     {
+        if (bytes == 0)
+        {
+            return;
+        }
+
         permit.Bytes += bytes;
         _usedBytes += bytes;
         if (permit.IsOversized)
@@ -224,7 +243,7 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
         {
             // Those who still wait renew their demand here.
             GrantWaiting();
-            Permit[] victims = [.. _transfers.Where(permit => permit.CheckStalled() && IsWanted(permit))];
+            Permit[] victims = [.. _transfers.Where(permit => permit.CheckStalled() && (permit.IsOverdraft || IsWanted(permit)))];
             (_refused, _isOversizedWanted) = (null, false);
             if (--_sweepsLeft <= 0)
             {
@@ -263,6 +282,8 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
         internal IEvictable? Transfer => transfer ?? owner as IEvictable;
 
         internal bool IsOversized { get; set; }
+
+        internal bool IsOverdraft { get; set; }
 
         internal LinkedListNode<Permit>? Node { get; set; }
 

@@ -3,13 +3,16 @@ namespace RaftStore.Cluster.Limits;
 /// <summary>Divides a node's memory among everything that can grow. All sizes are in bytes. The table in <c>docs/capacity.md</c> is generated from
 /// <see cref="Parts"/>.</summary>
 /// <remarks>The program, the store and the log come first, and clients share the rest. Clients also borrow the memory that the store does not use yet, but
-/// only for things that end soon or that the node can close. From a total of 128 MiB on, the parts never add up to more than the total.</remarks>
+/// not for open watches and streams. From a total of 128 MiB on, the parts never add up to more than the total.</remarks>
 /// <param name="TotalBytes">The whole budget, <c>--max-memory</c>.</param>
 /// <param name="StoreBytes">The memory that the store uses now.</param>
 internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes)
 {
     /// <summary>An upper bound on the size of a command.</summary>
     private const long CommandBytes = 20 << 20;
+
+    /// <summary>The program's private memory: 21 MiB were measured on an idle node. Its code is not counted, because the kernel can drop those pages.</summary>
+    private const long ProgramBytes = 32 << 20;
 
     /// <summary>The quota leaves this much, and a quarter of the rest, to everything else.</summary>
     private const long BaseBytes = 128 << 20;
@@ -30,13 +33,13 @@ internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes)
     public long Unapplied => Math.Clamp(TotalBytes / 32, Math.Min(TotalBytes / 16, CommandBytes), 64 << 20);
 
     /// <summary>Writes that wait to be proposed.</summary>
-    public long Queued => Math.Clamp(TotalBytes / 64, Math.Min(TotalBytes / 6, CommandBytes), 32 << 20);
+    public long Queued => Math.Clamp(TotalBytes / 64, CommandBytes, 32 << 20);
 
     /// <summary>Writes that wait in one fair queue. Two priority levels have writes.</summary>
-    public long FairQueue => Math.Min(Queue(Clients / 32), 96 << 20);
+    public long FairQueue => Math.Min(Clients / 32, 96 << 20);
 
     /// <summary>New changes that are queued for slow watches.</summary>
-    public long WatchBacklog => Math.Min(Queue(Clients / 32 * 3), 128 << 20);
+    public long WatchBacklog => Math.Min(Clients / 32 * 3, 128 << 20);
 
     /// <summary>Open watches and long-running streams. They cannot borrow, because they stay as long as their client likes.</summary>
     public long Streams => Clients / 32 * 12;
@@ -48,10 +51,10 @@ internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes)
     public long MaxConnections => Connections / (ConnectionBytes + ReadAhead);
 
     /// <summary>The send buffers of clients that read more slowly than the node writes.</summary>
-    public long SendBuffers => Math.Min(Transfers / 48 * 6, 256 << 20);
+    public long SendBuffers => Math.Max(SendBufferShare, MinBurst);
 
     /// <summary>Long requests.</summary>
-    public long Requests => Transfers / 48 * 7;
+    public long Requests => Math.Max(RequestShare, MinBurst);
 
     /// <summary>Long responses, and new changes that watches are sending.</summary>
     public long Responses => Transfers / 48 * 8;
@@ -66,21 +69,26 @@ internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes)
     /// <summary>Every user of memory, with its share.</summary>
     public IReadOnlyList<(string Name, long Bytes)> Parts =>
     [
-        ("program", Program), ("store", StoreBytes), ("log", LogCache + Unapplied), ("waiting writes", Queued + (2 * FairQueue)), ("streams", Streams),
-        ("watch backlog", WatchBacklog), ("connections", Connections), ("send buffers", SendBuffers), ("requests", Requests), ("responses", Responses),
-        ("history reads", Watches), ("oversized", 3 * Oversized),
+        ("program", ProgramBytes), ("store", StoreBytes), ("log", LogCache + Unapplied), ("waiting writes", Queued + (2 * FairQueue)),
+        ("streams", Streams), ("watch backlog", WatchBacklog), ("connections", Connections), ("send buffers", SendBufferShare),
+        ("requests", RequestShare), ("responses", Responses), ("history reads", Watches), ("oversized", 3 * Oversized),
     ];
 
-    /// <summary>How far oversized permits can exceed their share. This is the only memory that is granted beyond the total.</summary>
-    public long Overdraft => 3 * (MaxPermit - Oversized);
+    /// <summary>How far the lower bounds of requests, send buffers and oversized permits exceed their shares.</summary>
+    public long Overdraft => (3 * (MaxPermit - Oversized)) + (Requests - RequestShare) + (SendBuffers - SendBufferShare);
 
-    /// <summary>The program's private memory: 21 MiB were measured on an idle node. Its code is not counted, because the kernel can drop those pages.</summary>
-    private long Program => Math.Min(TotalBytes / 4, 32 << 20);
+    /// <summary>Requests and send buffers get this much even if the store is full. With less, ordinary bursts would fail, and etcd's clients do not
+    /// retry.</summary>
+    private long MinBurst => Math.Min(TotalBytes / 8, 64 << 20);
 
-    /// <summary>What is left for clients when the store is as large as it can get. The lower bound only matters for the simulator's tiny budgets.</summary>
-    private long Clients => Math.Max(TotalBytes - Program - MaxStore - LogCache - Unapplied - Queued, Math.Min(TotalBytes / 6, 16 << 20));
+    private long RequestShare => Transfers / 48 * 7;
 
-    private long Borrowed => Math.Max(0, Math.Min(MaxStore, TotalBytes) - StoreBytes);
+    private long SendBufferShare => Math.Min(Transfers / 48 * 6, 256 << 20);
+
+    /// <summary>What is left for clients when the store is as large as it can get. The lower bound is for a default budget below 128 MiB.</summary>
+    private long Clients => Math.Max(TotalBytes - ProgramBytes - MaxStore - LogCache - Unapplied - Queued, 16 << 20);
+
+    private long Borrowed => Math.Max(0, MaxStore - StoreBytes);
 
     private long Connections => (Clients / 32 * 8) + (Borrowed / 4);
 
@@ -88,7 +96,4 @@ internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes)
 
     /// <summary>The share of the oversized permits of one limiter. Three limiters have them.</summary>
     private long Oversized => Transfers / 48 * 8;
-
-    /// <summary>Keeps a queue useful in the simulator's tiny budgets.</summary>
-    private long Queue(long bytes) => Math.Max(bytes, Math.Min(TotalBytes / 16, 256 << 10));
 }

@@ -144,7 +144,21 @@ internal sealed class PeerListener : IDisposable
         }
 
         Thread thread = new(() => Serve(socket), maxStackSize: 256 << 10) { IsBackground = true, Name = $"from {socket.Remote}" };
-        thread.Start();
+        try
+        {
+            thread.Start();
+        }
+        catch (OutOfMemoryException e)
+        {
+            // The process may not start more threads. The peer will connect again.
+            PeerLog.AcceptFailed(_log, e.Message);
+            socket.Dispose();
+            lock (_gate)
+            {
+                _handshaking.Remove(socket);
+                _accepted.Remove(socket);
+            }
+        }
     }
 
     private void Serve(PeerSocket socket)

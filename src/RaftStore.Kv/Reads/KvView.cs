@@ -17,6 +17,7 @@ public sealed class KvView
         RecordedHashes = recordedHashes;
         ChangeCount = state.Versions.Events.End;
         KeyCount = state.Totals.LiveKeys;
+        HasBacklog = state.HasBacklog;
         (UsedBytes, LiveBytes, HistoryBytes) = (state.UsedBytes, state.LiveBytes, state.HistoryBytes);
         (HasDroppedRevision, IsFull, EvictedRevision) = (state.HasDroppedRevision, state.IsFull, state.EvictedRevision);
     }
@@ -26,6 +27,9 @@ public sealed class KvView
 
     /// <summary>The oldest readable revision.</summary>
     public long CompactedRevision => Summary.CompactedRevision;
+
+    /// <summary>True while compacted versions are still being dropped, and count towards <see cref="UsedBytes"/>.</summary>
+    public bool HasBacklog { get; }
 
     /// <summary>The revision to compact at in order to drop the older half of the readable revisions.</summary>
     public long MiddleRevision => Revision - ((Revision - CompactedRevision) / 2);

@@ -168,6 +168,9 @@ internal sealed class KvState
     /// empty.</summary>
     internal long HistoryAgeLeftMs => OldestEvent is { } oldest ? Math.Max(0, oldest.Stamp.ClusterTimeMs + Limits.HistoryAgeMs - ClusterTimeMs) : 0;
 
+    /// <inheritdoc cref="Reads.KvView.HasBacklog"/>
+    internal bool HasBacklog => DroppedRevision < CompactedRevision && OldestEvent is { } oldest && oldest.ModRevision <= CompactedRevision;
+
     private KeyVersion? OldestEvent => _oldestEvent < Versions.Events.End ? Versions.EventAt(_oldestEvent) : null;
 
     /// <summary>True if history exceeds its share of the quota, or if history and live data together exceed the quota.</summary>

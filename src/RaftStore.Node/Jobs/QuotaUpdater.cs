@@ -111,8 +111,11 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer
         NodeId[] voters = [.. Members().Where(context.Core.Configuration.IsVoter)];
         long onMajority = voters.Select(QuotaOrCurrent).OrderDescending().ElementAt(voters.Length / 2);
         bool waitsForSilent = _round <= SilentRounds || view.LiveBytes < current / 10 * 9;
+
+        // A quota far below the store's size is left from a time when a majority was too small. It excuses no voter.
+        long neededBytes = NeededBytes(view, Math.Max(current, view.LiveBytes / 8 * 7));
         return voters.Where(voter => waitsForSilent || _reports.ContainsKey(voter)).Select(QuotaOrCurrent)
-            .Where(bytes => bytes >= NeededBytes(view, current)).Append(onMajority).Min();
+            .Where(bytes => bytes >= neededBytes).Append(onMajority).Min();
 
         long QuotaOrCurrent(NodeId voter) => QuotaOf(voter) ?? current;
     }

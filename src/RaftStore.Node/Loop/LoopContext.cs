@@ -56,13 +56,13 @@ internal sealed class LoopContext
     /// <summary>True while the process is low on memory. A leader that is low on memory refuses commands that need more memory.</summary>
     public bool IsLowOnMemory { get; set; }
 
-    /// <summary>The largest state for which this node's disk has ample space, in bytes; 0 until the disk is measured. Beyond it, history gives way.</summary>
+    /// <summary>The largest state for which this node's disk has ample space, in bytes; 0 if that is unknown, or if no compaction would help.</summary>
     public long DiskQuotaBytes { get; set; }
 
     /// <summary>The last revision up to which this node, as the leader, compacted history for lack of disk space; 0 if it never has.</summary>
     public long DiskCompactedRevision { get; set; }
 
-    /// <summary>When a write through this node was last refused for lack of disk space.</summary>
+    /// <summary>When a small write through this node was last refused for lack of disk space.</summary>
     public long DiskRefusalMs { get; set; } = long.MinValue;
 
     public NodeId Self => Options.Raft.Id;

@@ -16,6 +16,6 @@ internal sealed record ClusterStatusResponse(NodeId From, NodeId To, long Term, 
     /// <summary>The sender's <see cref="NodeOptions.MemoryQuotaBytes"/>; 0 if it has none.</summary>
     public long MemoryQuotaBytes { get; init; }
 
-    /// <summary>The largest state for which the sender's disk has ample space, in bytes; 0 if that is unknown.</summary>
+    /// <summary>The largest state for which the sender's disk has ample space, in bytes; 0 if that is unknown, or if no compaction would help.</summary>
     public long DiskQuotaBytes { get; init; }
 }

@@ -134,8 +134,9 @@ internal sealed class SnapshotScheduler : LoopComponent
             long neededBytes = (_saving?.Space ?? SpaceFor(stateBytes)).NeededBytes(stateBytes, _context.Options.LogReserveBytes);
             _log.LeaveFree(_context.NowMs < _incoming.UntilMs ? Math.Max(neededBytes, _incoming.Bytes) : neededBytes);
 
-            // The disk must hold the previous snapshot, the next one, and the log between them.
-            _context.DiskQuotaBytes = Math.Max(1, (_log.UsableBytes + _latestBytes + (_saving?.Space.WrittenBytes ?? 0)) / 3);
+            // The disk must hold the previous snapshot, the next one, and the log between them. Compacting is useless if even the keys alone have no room.
+            _context.DiskQuotaBytes = _log.Shortage?.FreeBytes <= store.Current.LiveBytes
+                ? 0 : (_log.UsableBytes + _latestBytes + (_saving?.Space.WrittenBytes ?? 0)) / 3;
         }
     }
 

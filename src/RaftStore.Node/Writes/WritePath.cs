@@ -347,7 +347,10 @@ internal sealed class WritePath : LoopComponent
     private void Finish(WriteWaiter write, WriteOutcome outcome)
     {
         _context.Counters.RefusedWrites += outcome.Reason is RefusalReason.Overloaded or RefusalReason.DiskFull or RefusalReason.LowOnMemory ? 1 : 0;
-        _context.DiskRefusalMs = outcome.Reason == RefusalReason.DiskFull ? _context.NowMs : _context.DiskRefusalMs;
+
+        // A large value may be refused while other puts still work, so it raises no alarm.
+        bool isDiskFull = outcome.Reason == RefusalReason.DiskFull && write.Command.Length <= EntryBatch.SealBytes;
+        _context.DiskRefusalMs = isDiskFull ? _context.NowMs : _context.DiskRefusalMs;
         write.Trace?.End(outcome.Reason);
         _context.Deadlines.Remove(write);
         _context.ReleaseBytes(write);

@@ -8,7 +8,7 @@ using RaftStore.Services.Limits;
 namespace RaftStore.Server.Connections;
 
 /// <summary>Writes the responses of one connection. When the buffer is full and the server must wait for the client, the connection takes a permit from
-/// <see cref="MemoryBudget.SendBuffers"/>. If it gets none, the connection is closed.</summary>
+/// <see cref="MemoryBudget.SendBuffers"/>. It is closed only if the client stalls.</summary>
 internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
 {
     /// <summary>The most memory that a waiting connection holds: Kestrel's 64 KiB buffer, 64 KiB for the next write, and other overhead.</summary>
@@ -117,12 +117,7 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<FlushResult> WaitAsync(ValueTask<FlushResult> sending)
     {
-        using MemoryLimiter.Permit? permit = _buffers.TryAcquire(this, BufferBytes);
-        if (permit is null)
-        {
-            Evict();
-        }
-
+        using MemoryLimiter.Permit permit = _buffers.AcquireAnyway(this, BufferBytes);
         return await sending;
     }
 }

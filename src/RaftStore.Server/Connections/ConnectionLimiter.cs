@@ -27,23 +27,15 @@ internal sealed class ConnectionLimiter(ILogger log)
     /// <summary>How many connections were refused or evicted.</summary>
     public long ClosedCount => Interlocked.Read(ref _closedCount);
 
-    /// <summary>Sets the limit, and closes the connections that exceed it.</summary>
+    /// <summary>Sets the limit. Open connections stay open, even if there are more of them.</summary>
     /// <param name="limit">The maximum number of connections; at least 1.</param>
     /// <param name="source">Names the setting or resource that determines the limit, for log messages.</param>
     public void Resize(int limit, string source)
     {
-        List<ConnectionSlot> excess = [];
         lock (_gate)
         {
             (Limit, _source) = (limit, source);
-            while (Count > limit)
-            {
-                excess.Add(FindVictim(out _));
-                Release(excess[^1]);
-            }
         }
-
-        excess.ForEach(slot => slot.Abort());
     }
 
     /// <summary>Counts a connection until the result is disposed of.</summary>
@@ -54,10 +46,12 @@ internal sealed class ConnectionLimiter(ILogger log)
         ConnectionSlot slot = new(this, address, connection);
         lock (_gate)
         {
-            if (Count == Limit)
+            if (Count >= Limit)
             {
-                replaced = FindVictim(out int mostCount);
-                bool isFair = mostCount > (_byAddress.GetValueOrDefault(address)?.Count ?? 0) + 1;
+                (IPAddress greediest, HashSet<ConnectionSlot> slots) = _byAddress.MaxBy(held => held.Value.Count);
+                NoteLimit(_source, Limit, greediest, slots.Count);
+                replaced = slots.MinBy(held => (held.IsBusy, held.UsedMs))!;
+                bool isFair = slots.Count > (_byAddress.GetValueOrDefault(address)?.Count ?? 0) + 1;
                 if (!isFair && (replaced.IsBusy || Environment.TickCount64 - replaced.UsedMs < MinIdleMs))
                 {
                     return null;
@@ -84,15 +78,6 @@ internal sealed class ConnectionLimiter(ILogger log)
         {
             ClientLog.ConnectionLimit(log, limitCount, limitSource, address, held, closed);
         }
-    }
-
-    /// <summary>Finds the longest-idle connection of the address with the most connections.</summary>
-    private ConnectionSlot FindVictim(out int mostCount)
-    {
-        (IPAddress greediest, HashSet<ConnectionSlot> slots) = _byAddress.MaxBy(held => held.Value.Count);
-        mostCount = slots.Count;
-        NoteLimit(_source, Limit, greediest, mostCount);
-        return slots.MinBy(held => (held.IsBusy, held.UsedMs))!;
     }
 
     private void Release(ConnectionSlot slot)

@@ -16,10 +16,6 @@ internal sealed class BodyReader(ServerSettings settings, MemoryBudget budget)
     /// once and then stall for 15 minutes.</summary>
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a body waits for memory. That is long enough to evict stalled bodies. A longer wait would hold up the other streams of an HTTP/2
-    /// connection, which share one flow-control window.</summary>
-    private static readonly TimeSpan MemoryTimeout = TimeSpan.FromSeconds(1);
-
     /// <summary>How long to wait before aborting a connection. The wait lets the error response reach the client.</summary>
     private static readonly TimeSpan AbortDelay = TimeSpan.FromMilliseconds(100);
 
@@ -96,7 +92,7 @@ internal sealed class BodyReader(ServerSettings settings, MemoryBudget budget)
             long length = memory.SentBytes = body.Length + read.Buffer.Length;
             long capacityBytes = context.Request.ContentLength ?? (long)BitOperations.RoundUpToPowerOf2((ulong)length);
             Problem? tooLong = await policy.BodyLimit(length);
-            Problem? refused = tooLong ?? memory.AbortReason ?? (await memory.HoldAsync(capacityBytes, MemoryTimeout) ? null : RequestMemory.NoMemory);
+            Problem? refused = tooLong ?? memory.AbortReason ?? (await memory.HoldAsync(capacityBytes) ? null : RequestMemory.NoMemory);
             if (refused is null)
             {
                 body.Append(read.Buffer, (int)capacityBytes);

@@ -11,6 +11,10 @@ internal sealed class RequestMemory(MemoryLimiter requests, HttpContext context,
     private static readonly Problem TooSlow = new(ProblemType.Overloaded,
         "This request arrived too slowly while others needed the node's memory (--max-memory). Try again.");
 
+    /// <summary>How long a request waits for memory. That is long enough to evict stalled requests. A longer wait would hold up the other streams of an
+    /// HTTP/2 connection, which share one flow-control window.</summary>
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(1);
+
     private MemoryLimiter.Permit? _permit;
 
     /// <inheritdoc/>
@@ -26,8 +30,8 @@ internal sealed class RequestMemory(MemoryLimiter requests, HttpContext context,
     public bool TryHold(long bytes) => _permit?.TryGrowTo(bytes) ?? Keep(requests.TryAcquire(ResponseMemoryLimiter.OwnerOf(context), bytes, this));
 
     /// <summary>Raises the request's memory to the given size. Only a request without memory waits, so that requests never wait for each other.</summary>
-    public async ValueTask<bool> HoldAsync(long bytes, TimeSpan timeout) => _permit?.TryGrowTo(bytes)
-        ?? Keep(await requests.AcquireAsync(ResponseMemoryLimiter.OwnerOf(context), bytes, this, timeout, context.RequestAborted));
+    public async ValueTask<bool> HoldAsync(long bytes) => _permit?.TryGrowTo(bytes)
+        ?? Keep(await requests.AcquireAsync(ResponseMemoryLimiter.OwnerOf(context), bytes, this, MaxWait, context.RequestAborted));
 
     /// <summary>Releases the memory before the request ends.</summary>
     public void Release() => _permit?.ShrinkTo(0);

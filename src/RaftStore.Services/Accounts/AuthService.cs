@@ -165,7 +165,7 @@ internal sealed class AuthService(
             return (null, unread);
         }
 
-        (Caller caller, Problem? wrong) = await authenticator.LogInAsync(user, password, asked.Caller.From, cancellationToken);
+        (Caller caller, Problem? wrong) = await authenticator.LogInAsync(user, password, new Caller(0, null, asked.Caller.From), cancellationToken);
         if (wrong is not null || rules.Find(caller.Account) is not { } account)
         {
             return (null, wrong ?? new Problem(ProblemType.Unauthenticated, "The user has just been removed."));

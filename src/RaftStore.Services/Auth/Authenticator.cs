@@ -23,9 +23,9 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
     private readonly ConcurrentDictionary<string, ValidatedToken> _known = new(StringComparer.Ordinal);
 
     /// <summary>Checks a name and a password.</summary>
-    public async ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(string user, string password, IPAddress? from, CancellationToken cancellationToken)
+    public async ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(string user, string password, Caller anonymous, CancellationToken cancellationToken)
     {
-        Caller anonymous = new(0, null, from);
+        IPAddress? from = anonymous.From;
         if (permissions.Rules?.FindUser(user) is { } known && passwords.Remembers(known, password, from))
         {
             return (CallerOf(known, anonymous), null);
@@ -50,7 +50,7 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
 
     /// <summary>Checks the base64 credentials of HTTP's Basic scheme.</summary>
     public ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(Caller anonymous, string encoded, CancellationToken cancellationToken) =>
-        TryReadPair(encoded, out string user, out string password) ? LogInAsync(user, password, anonymous.From, cancellationToken)
+        TryReadPair(encoded, out string user, out string password) ? LogInAsync(user, password, anonymous, cancellationToken)
         : new((anonymous, new Problem(ProblemType.Unauthenticated, "The header Authorization does not have the form of 'Basic'.")));
 
     /// <summary>Returns the user named in a client certificate, or <paramref name="anonymous"/> if there is no such user.</summary>

@@ -1,5 +1,4 @@
 using System.Runtime.ExceptionServices;
-using DotNext.Threading;
 using Grpc.Core;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
@@ -7,6 +6,7 @@ using RaftStore.Node.Watches;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 using RaftStore.Services.Watches;
+using AsyncExclusiveLock = DotNext.Threading.AsyncExclusiveLock;
 
 namespace RaftStore.Services.Etcd;
 

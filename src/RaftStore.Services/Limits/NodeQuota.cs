@@ -1,3 +1,4 @@
+using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
@@ -11,6 +12,8 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
 {
     /// <summary>The pause after an attempt to make the store read-only, in milliseconds. Without a leader, an attempt fails at once.</summary>
     private const int RetryMs = 100;
+
+    private readonly LogThrottle _compactions = new(intervalMs: 3_600_000);
 
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
@@ -34,7 +37,16 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
         // Tenants cannot compact, so their history must not stop the cluster. Without tenants, history fills the quota as in etcd, whose runbooks expect that.
         if (view.Table<QuotasView>().All.Count > 0 && view.LiveBytes + moreBytes <= settings.QuotaBytes)
         {
-            await replica.WriteAsync(AuthorizedCommand.Encode(Caller.Cluster.Account, CompactCommand.Encode(view.MiddleRevision)), DeadlineMs);
+            if (!view.HasBacklog)
+            {
+                if (_compactions.TryPass(host.Clock.NowMs, out _))
+                {
+                    NodeLog.HistoryEvicted(log, view.MiddleRevision, view.AppliedIndex);
+                }
+
+                await replica.WriteAsync(AuthorizedCommand.Encode(Caller.Cluster.Account, CompactCommand.Encode(view.MiddleRevision)), DeadlineMs);
+            }
+
             return false;
         }
 

@@ -9,9 +9,6 @@ namespace RaftStore.Services.Watches;
 /// <param name="backlog">Counts the messages that the group keeps.</param>
 internal sealed class WatchGroup(WatchQuery query, long after, WatchBacklog backlog)
 {
-    /// <summary>How many bytes of messages a watch may read without a permit. Small changes then never wait for memory.</summary>
-    public const int FreeBytes = 4 << 10;
-
     /// <summary>About how many bytes of messages a watch reads at a time.</summary>
     private const long ReadBytes = 1 << 20;
 
@@ -111,7 +108,7 @@ internal sealed class WatchGroup(WatchQuery query, long after, WatchBacklog back
                 bytes += rest[count].MemoryBytes;
             }
 
-            if (bytes > Math.Max(permitBytes ?? 0, FreeBytes))
+            if (bytes > (permitBytes ?? 0))
             {
                 neededBytes = bytes;
                 return true;

@@ -10,8 +10,8 @@ namespace RaftStore.Services.Watches;
 /// <summary>Opens watches for every API. Thread-safe.</summary>
 internal sealed class WatchService(ReplicaHost host, KvService store, ClientLimits limits, FairQueuing fairness, ServerSettings settings)
 {
-    /// <summary>The memory of a watch without its keys: 2 KiB while it is idle, and the messages that it may read without a permit.</summary>
-    private const int WatchBytes = (2 << 10) + WatchGroup.FreeBytes;
+    /// <summary>The memory of an idle watch, without its keys.</summary>
+    private const int WatchBytes = 2 << 10;
 
     private readonly WatchHub _hub = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
 

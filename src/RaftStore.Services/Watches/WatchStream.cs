@@ -1,11 +1,11 @@
 using System.Diagnostics.CodeAnalysis;
-using DotNext.Threading;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Fairness;
+using AsyncExclusiveLock = DotNext.Threading.AsyncExclusiveLock;
 
 namespace RaftStore.Services.Watches;
 
@@ -82,7 +82,7 @@ internal sealed class WatchStream : IDisposable
     public object? MemoryOwner { get; set; }
 
     /// <summary>A lock shared by the watches that write to one response; null if this watch has the response to itself. Only the watch that holds it asks
-    /// for a permit. The others could not send their messages anyway, so they leave them in the backlog.</summary>
+    /// for a large permit. The others could not send their messages anyway, so they leave them in the backlog.</summary>
     public AsyncExclusiveLock? Turn { get; set; }
 
     /// <summary>True if the last messages came from history, and count against <see cref="MemoryBudget.Watches"/>. New changes count against
@@ -215,7 +215,7 @@ internal sealed class WatchStream : IDisposable
             ReadsHistory = !isInGroup;
         }
 
-        if (neededBytes > 0 && _permit is null && TryReserve(neededBytes))
+        if (neededBytes > 0 && _permit is null && (TryReserveSmall(neededBytes) || TryReserve(neededBytes)))
         {
             return TryRead(into, out retryMs, out neededBytes);
         }
@@ -286,6 +286,10 @@ internal sealed class WatchStream : IDisposable
         ResumeAt = neededBytes > Memory.MaxPermitBytes ? Math.Max(Revision + 2, reader.View.WatchableRevision) : 0;
         return into.Count > 0 || ResumeAt > 0;
     }
+
+    /// <summary>Small changes use their client's share of <see cref="MemoryBudget.Streams"/>, so that they do not wait behind long responses.</summary>
+    private bool TryReserveSmall(long bytes) =>
+        bytes <= MemoryBudget.FreeBytes && (_permit = _host.Budget.Streams.TryAcquire(IdlePermit.Owner, bytes)) is not null;
 
     [MemberNotNullWhen(true, nameof(_permit))]
     private bool TryReserve(long bytes)

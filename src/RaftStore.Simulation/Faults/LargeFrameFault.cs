@@ -18,7 +18,7 @@ internal sealed class LargeFrameFault(SimulatedWorld world)
 
     private readonly RandomStream _random = new(world.Seed, "large frames");
 
-    // These remainders leave the runs of the recorded seeds unchanged.
+    // Only some runs have this fault, because little else happens while the leader is stalled.
     private bool IsOn => world.Seed % 28 is 9 or 27;
 
     /// <summary>In runs with other link faults, limits the leader's links until the network is repaired.</summary>

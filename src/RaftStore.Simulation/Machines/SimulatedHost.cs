@@ -43,6 +43,7 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
 
         // Leave the clients only what a full store would, so that a few megabytes of traffic exhaust their memory.
         Budget.ReportStore(Budget.MaxStoreBytes);
+        Budget.Streams.Resize(Budget.Streams.CapacityBytes / 3);
         _limits = new ClientLimits(settings, clock);
         Permissions = new Authorizer(this);
         Authenticator = new Authenticator(this, Permissions, _passwords, settings);

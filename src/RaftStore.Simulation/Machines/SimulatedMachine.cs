@@ -281,8 +281,11 @@ internal sealed class SimulatedMachine : IPeerTransport
     {
         _directory = DataDirectory.Open(Disk, DataPath);
         NodeIdentity identity = _directory.Identity ?? throw new SimulationFailureException($"machine {Id} lost its identity");
+
+        // The log must hold the largest batch, and hostile clients write much more at once.
+        int scale = _world.Profile.Services is null ? 1 : 8;
         WalOptions wal =
-            new() { SegmentBytes = Wal.SegmentBytes, MaxRecycledSegments = Wal.MaxRecycledSegments, MaxRetainedBytes = _world.Profile.KeptLogBytes };
+            new() { SegmentBytes = scale * Wal.SegmentBytes, MaxRecycledSegments = Wal.MaxRecycledSegments, MaxRetainedBytes = _world.Profile.KeptLogBytes };
         RecoveredNode recovered = NodeRecovery.Recover(Disk, _directory, identity, wal, NowMs, () => ApplyDelay.NowUs);
         _wal = recovered.Log;
         _world.OnRecovered(Id, recovered);
@@ -301,7 +304,7 @@ internal sealed class SimulatedMachine : IPeerTransport
             SnapshotLogBytes = _world.Profile.SnapshotLogBytes,
             Placement = new Placement(Zone, LeaderPriority ?? DrawPriority()),
             SnapshotChunkBytes = 4 << 10,
-            LogReserveBytes = 32 << 10,
+            LogReserveBytes = scale * (32 << 10),
             MemoryQuotaBytes = MemoryQuotaBytes,
         };
         Host = _world.Profile.Services is null ? null : new SimulatedHost(_world, this);

@@ -1,6 +1,7 @@
 using RaftStore.Cluster.Limits;
 using RaftStore.Node.Fairness;
 using RaftStore.Node.Watches;
+using RaftStore.Services.Etcd;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
 
@@ -18,9 +19,11 @@ internal static class HostInvariants
         MemoryBudget budget = host.Budget;
         HashSet<WatchedChange> unsent = new(ReferenceEqualityComparer.Instance);
         long watches = 0;
-        foreach (IReadOnlyList<WatchMessage> messages in host.Sessions.SelectMany(session => session.Watches).Select(watch => watch.Unsent))
+
+        // A session that is ending still lists the watches that have already released their memory.
+        foreach (EtcdWatcher watch in host.Sessions.SelectMany(session => session.Watches).Where(watch => !watch.Ended.IsCancellationRequested))
         {
-            unsent.UnionWith(messages.SelectMany(message => message.Changes));
+            unsent.UnionWith(watch.Unsent.SelectMany(message => message.Changes));
             watches++;
         }
 

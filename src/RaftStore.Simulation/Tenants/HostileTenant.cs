@@ -19,6 +19,7 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
     private const int Workers = 3;
     private const int HotKeys = 200;
     private const int MaxValueBytes = 24 << 10;
+    private const int MaxReadBytes = 256 << 10;
 
     private readonly RandomStream _random = context.RandomFor($"tenant {number}");
 
@@ -147,12 +148,16 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
     private async Task ReadLazilyAsync(WatchConnection connection)
     {
         (long stopMs, long closeMs) = (context.NowMs + _random.Between(100, 4_000), context.NowMs + _random.Between(100, 12_000));
-        (int pauseMs, int left) = (_random.OneIn(2) ? 0 : DrawSize(100), 20_000);
-        for (; context.NowMs < closeMs && !connection.IsClosed && !context.IsEnding; await context.DelayAsync(pauseMs))
+        int pauseMs = _random.OneIn(2) ? 0 : DrawSize(100);
+        for (; context.NowMs < stopMs && connection.SentBytes < MaxReadBytes && !connection.IsClosed; await context.DelayAsync(pauseMs))
         {
-            WatchResponse? response = context.NowMs < stopMs && left-- > 0 ? await connection.ReadAsync(timeoutMs: 100) : null;
+            WatchResponse? response = await connection.ReadAsync(timeoutMs: 100);
             context.World.Coverage.Hit("watch refused for lack of memory", response is { Created: true, Canceled: true } ? 1 : 0);
-            pauseMs = context.NowMs < stopMs && left > 0 ? pauseMs : 100;
+        }
+
+        while (context.NowMs < closeMs && !context.IsEnding)
+        {
+            await context.DelayAsync(100);
         }
 
         connection.Close();

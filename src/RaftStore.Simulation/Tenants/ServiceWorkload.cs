@@ -12,7 +12,7 @@ internal sealed class ServiceWorkload
 {
     private const string Modest = "modest";
     private const int KeyClients = 3;
-    private const int QuotaBytes = 4 << 20;
+    private const int QuotaBytes = 8 << 20;
     private const int CheckEveryMs = 50;
     private const long MaxSetUpMs = 300_000;
     private const long MaxClockOffsetMs = 30 * 60_000;

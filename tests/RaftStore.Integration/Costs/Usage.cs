@@ -33,7 +33,7 @@ internal sealed record Usage(long Estimate, string? Refusal, long RequestBytes, 
 
     private const int AllocatedBytesPerKey = 256;
 
-    /// <summary>The largest share of the budget that one request may take (docs/capacity.md).</summary>
+    /// <summary>About what an empty node of 256 MiB has for responses and one oversized response (docs/capacity.md).</summary>
     private const long MaxRisenBytes = 68 << 20;
 
     /// <summary>The share of its bound that the request used. Above 1, it is too expensive.</summary>

@@ -77,6 +77,10 @@ public sealed class SmallMemberTests
         _cluster.Run(3000);
         Assert.Equal(Small, Quota);
         Assert.Empty(_cluster.Leader.Status.SmallMembers);
+
+        Restart(followers[1], Large);
+        _cluster.Run(3000);
+        Assert.Equal((Large, followers[0].Id), (Quota, Assert.Single(_cluster.Leader.Status.SmallMembers).Id));
     }
 
     [Theory]

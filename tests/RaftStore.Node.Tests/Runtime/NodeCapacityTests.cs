@@ -253,6 +253,24 @@ public sealed class NodeCapacityTests
         Assert.InRange(leader.Replica.View.HistoryBytes, 500 << 10, 3 << 20);
     }
 
+    // With one full disk of three, puts still work. With no free space at all, they would not work after a compaction either.
+    [Theory]
+    [InlineData(3, 256 << 10)]
+    [InlineData(1, 0)]
+    public void History_AnotherProgramFillsOneDisk_IsKept(int nodes, int freeBytes)
+    {
+        TestCluster cluster = new(nodes, segmentBytes: 256 << 10);
+        TestNode leader = cluster.RunUntilLeader();
+        Assert.All(Enumerable.Range(0, 300), _ => cluster.Await(cluster.Write(leader, "k", new string('x', 4000))));
+        cluster.Run(100);
+        TestNode full = nodes == 1 ? leader : cluster.Followers[0];
+
+        full.Disk.CapacityBytes = full.Disk.UsedBytes + freeBytes;
+        cluster.Run(5000);
+
+        Assert.Equal(0, leader.Replica.View!.CompactedRevision);
+    }
+
     [Fact]
     public void History_SmallBesideKeysThatFillTheDisk_IsKept()
     {

@@ -17,9 +17,10 @@ public sealed class ClientPipeWriterTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 
-    private readonly MemoryLimiter _unread = new(new FakeTimeProvider()) { ThresholdFactor = 1 };
+    private readonly FakeTimeProvider _time = new();
+    private readonly MemoryLimiter _unread;
 
-    public ClientPipeWriterTests() => _unread.Resize(8 * ClientPipeWriter.BufferBytes);
+    public ClientPipeWriterTests() => (_unread = new(_time) { ThresholdFactor = 1 }).Resize(8 * ClientPipeWriter.BufferBytes);
 
     [Fact]
     public async Task Response_Unread_HoldsAPermitUntilRead()
@@ -46,7 +47,15 @@ public sealed class ClientPipeWriterTests
         Assert.All(waiting, flush => Assert.False(flush.IsCompleted));
 
         Assert.Equal(ProblemType.Overloaded, greedy[4].CheckLongResponse()?.Type);
+
+        // Beyond the limit, a client that reads continues, and one that stalls is disconnected.
+        Task<FlushResult> read = greedy[4].Write(Client.BufferBytes);
+        await greedy[4].ReadAllAsync();
+        await read;
+        Assert.False(greedy[4].IsClosed.IsCancellationRequested);
+        _time.Advance(TimeSpan.FromSeconds(0.5));
         Task<FlushResult> refused = greedy[4].Write(Client.BufferBytes);
+        _time.Advance(TimeSpan.FromSeconds(4));
         TaskCompletionSource closed = new();
         using (greedy[4].IsClosed.Register(closed.SetResult))
         {
@@ -61,6 +70,8 @@ public sealed class ClientPipeWriterTests
         Assert.False(modest.IsClosed.IsCancellationRequested);
 
         // A returned place is free for the next connection.
+        await greedy[4].ReadAllAsync();
+        await refused;
         await greedy[0].ReadAllAsync();
         await waiting[0];
         Assert.Null(greedy[0].CheckLongResponse());

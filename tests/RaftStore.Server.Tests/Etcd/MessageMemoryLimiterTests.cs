@@ -47,15 +47,12 @@ public sealed class MessageMemoryLimiterTests
         Task<ReadResult> rest = slow.Context.Request.BodyReader.ReadAsync().AsTask();
 
         await ArriveAsync(20_000);
-        for (int sweep = 0; sweep < 7; sweep++)
-        {
-            await Assert.ThrowsAsync<RpcException>(() => ArriveAsync(30_000));
-            _time.Advance(TimeSpan.FromMilliseconds(50));
-        }
+        Task<ManualRequest> waiting = ArriveAsync(30_000);
+        _time.Advance(TimeSpan.FromMilliseconds(500));
 
         await Assert.ThrowsAsync<RpcException>(() => rest.WaitAsync(Eventually.Deadline));
         slow.End();
-        await ArriveAsync(30_000);
+        await waiting;
     }
 
     [Fact]

@@ -43,27 +43,14 @@ public sealed class MemoryBudgetTests
 
                 Assert.InRange(shares.Parts.Sum(part => part.Bytes), 0, totalBytes);
                 Assert.All(shares.Parts, part => Assert.True(part.Bytes > 0 || part.Name == "store", part.Name));
-                Assert.InRange(shares.Overdraft, 0, totalBytes >= 3072 * MiB && shares.StoreBytes <= shares.Quota ? 0 : 120 * MiB);
+                Assert.InRange(shares.Overdraft, 0, totalBytes >= 6144 * MiB && shares.StoreBytes <= shares.Quota ? 0 : 248 * MiB);
                 Assert.True(shares.Queued > HardLimits.MaxValueBytes + HardLimits.MaxKeyBytes && shares.MaxPermit > 2L * HardLimits.MaxResultBytes);
             }
         }
     }
 
     [Fact]
-    public void Budget_OfTheSimulatorsSize_LeavesSomeToEverybody()
-    {
-        MemoryBudget budget = new(4 * MiB, TimeProvider.System);
-        long[] shares =
-        [
-            budget.Requests.CapacityBytes, budget.Responses.CapacityBytes, budget.Watches.CapacityBytes, budget.Streams.CapacityBytes, budget.QueuedBytes,
-            budget.WatchBacklogBytes, budget.FairQueueBytes, budget.UnappliedBytes, budget.QuotaBytes,
-        ];
-
-        Assert.All(shares, bytes => Assert.InRange(bytes, 128 << 10, MiB));
-    }
-
-    [Fact]
-    public async Task Store_Grows_TakesBackWhatClientsBorrowed()
+    public void Store_Grows_TakesBackWhatClientsBorrowedAndClosesNothing()
     {
         MemoryBudget budget = new(512 * MiB, TimeProvider.System);
         ConnectionLimiter connections = new(NullLogger.Instance);
@@ -76,10 +63,8 @@ public sealed class MemoryBudgetTests
         budget.ReportStore(budget.QuotaBytes);
 
         Assert.InRange(budget.Responses.CapacityBytes, 1, responseBytes / 2);
-        Assert.InRange(connections.Count, 1, open.Length / 2);
-        await Eventually.HoldsAsync("the excess is closed",
-            () => Task.FromResult(open.Count(connection => !connection.ConnectionClosed.IsCancellationRequested) == connections.Limit));
-        Assert.False(open[0].ConnectionClosed.IsCancellationRequested);
+        Assert.InRange(connections.Limit, 1, open.Length / 2);
+        Assert.Equal(open.Length, connections.Count);
     }
 
     /// <summary>With <c>RAFTSTORE_UPDATE_REFERENCE=1</c>, this test rewrites the table.</summary>

@@ -104,7 +104,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         Assert.False((await CreateAsync(open, "k")).Canceled);
         Assert.InRange(Budget.Streams.UsedBytes, 14 << 10, 24 << 10);
         List<MemoryLimiter.Permit> share = [];
-        while (Budget.Streams.TryAcquire(ClientId.OfAddress(IPAddress.Loopback), 4 << 10) is { } permit)
+        while (Budget.Streams.TryAcquire(ClientId.OfAddress(IPAddress.Loopback), 1 << 10) is { } permit)
         {
             share.Add(permit);
         }

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Limits;
@@ -177,6 +178,13 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 
             _memory?.WaitsForClient = true;
             ReadResult read = await body.ReadAsync(publicDeadline?.Token ?? cancellationToken);
+            _memory?.WaitsForClient = false;
+            if (read.Buffer.Length > FreeBytes && publicDeadline is null
+                && !await (_memory ??= new(requests, context, body)).HoldAsync(AnnouncedBytes(read.Buffer)))
+            {
+                throw EtcdErrors.TooManyRequests(RequestMemory.NoMemory);
+            }
+
             Note(read);
             return read;
         }
@@ -216,9 +224,19 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
             }
         }
 
+        /// <summary>The length of the first message with its header. With this much memory, it is not refused halfway.</summary>
+        private static long AnnouncedBytes(in ReadOnlySequence<byte> buffer)
+        {
+            Span<byte> header = stackalloc byte[1 + sizeof(uint)];
+            buffer.Slice(0, header.Length).CopyTo(header);
+            long messageBytes = BinaryPrimitives.ReadUInt32BigEndian(header[1..]);
+
+            // The gRPC library refuses a message that is far too long, with a better error.
+            return messageBytes > 2L * Kv.HardLimits.MaxValueBytes ? buffer.Length : Math.Max(buffer.Length, header.Length + messageBytes);
+        }
+
         private void Note(in ReadResult read)
         {
-            _memory?.WaitsForClient = false;
             if (_memory?.AbortReason is { } reason)
             {
                 throw EtcdErrors.TooManyRequests(reason);
