@@ -15,6 +15,7 @@ public sealed class ReplayTests
     [Trait("Category", "Extended")]
     [InlineData(3, "DOTNET_gcServer=0 DOTNET_GCgen0size=0x40000 DOTNET_TieredCompilation=0")]
     [InlineData(17, "DOTNET_gcServer=1 DOTNET_gcConcurrent=1")]
+    [InlineData(26, "DOTNET_PROCESSOR_COUNT=4 DOTNET_GCgen0size=0x400000")]
     [InlineData(42, "DOTNET_TieredCompilation=1 DOTNET_TieredPGO=1 DOTNET_gcConcurrent=1")]
     [InlineData(57, "DOTNET_PROCESSOR_COUNT=1 DOTNET_ReadyToRun=0")]
     public void Seed_AnotherProcess_GivesSameTrace(int seed, string settings)
@@ -24,10 +25,11 @@ public sealed class ReplayTests
     }
 
     // Leftovers of an earlier run in the process, such as rented buffers, must not matter, and neither must running on another thread.
+    // Seed 35 runs the services.
     [Fact]
     public async Task Seed_RepeatedInParallel_GivesSameTrace()
     {
-        string[] hashes = await Task.WhenAll(new ulong[] { 8, 9, 8, 9 }.Select(seed => Task.Run(() => Simulator.Run(seed, faultyMs: 5_000).TraceHash)));
+        string[] hashes = await Task.WhenAll(new ulong[] { 35, 9, 35, 9 }.Select(seed => Task.Run(() => Simulator.Run(seed, faultyMs: 5_000).TraceHash)));
         Assert.Equal(hashes[..2], hashes[2..]);
     }
 

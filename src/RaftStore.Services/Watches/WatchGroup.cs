@@ -16,6 +16,7 @@ internal sealed class WatchGroup(WatchQuery query, long after, WatchBacklog back
     private readonly LinkedList<WatchStream> _caughtUp = [];
 
     private List<WatchMessage>? _unread;
+    private long _unreadBytes;
     private long _after = after;
 
     /// <summary>The key range and filters that the group's watches share.</summary>
@@ -50,16 +51,25 @@ internal sealed class WatchGroup(WatchQuery query, long after, WatchBacklog back
         lock (_caughtUp)
         {
             (_unread ??= []).Add(message);
+            _unreadBytes += message.MemoryBytes;
             backlog.Add(message);
             Wake(quietUpTo: message.Revision - 1);
         }
     }
 
-    /// <summary>Discards the messages up to a revision. A watch that missed a discarded message reads from history instead.</summary>
-    public void Trim(long upTo)
+    /// <summary>Discards the oldest messages. A watch that missed a discarded message reads from history instead.</summary>
+    /// <param name="keptBytes">The memory for the messages that stay.</param>
+    /// <param name="before">Messages from this revision on stay in any case.</param>
+    public void Trim(long keptBytes, long before)
     {
         lock (_caughtUp)
         {
+            long upTo = 0;
+            for ((int i, long bytes) = (0, _unreadBytes); bytes > keptBytes && _unread![i].Revision < before; i++)
+            {
+                (upTo, bytes) = (_unread[i].Revision, bytes - _unread[i].MemoryBytes);
+            }
+
             Discard(upTo);
         }
     }
@@ -171,6 +181,7 @@ internal sealed class WatchGroup(WatchQuery query, long after, WatchBacklog back
         for (; count < _unread?.Count && _unread[count].Revision <= upTo; count++)
         {
             backlog.Remove(_unread[count]);
+            _unreadBytes -= _unread[count].MemoryBytes;
             _after = _unread[count].Revision;
         }
 

@@ -63,7 +63,6 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <summary>The size of the largest revision since the backlog was last within its limit. The backlog may exceed its limit by this much, so that a watch
     /// that is up to date has time to take a revision that is larger than the limit.</summary>
     private long _largestBytes;
-    private long _trimmedUpTo;
     private long _openRevision;
     private long _openBytes;
 
@@ -325,14 +324,13 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         }
     }
 
-    /// <summary>Discards the older half of the revisions, repeatedly, until a quarter of the backlog's limit is free. The newest revision always
-    /// stays.</summary>
+    /// <summary>Halves what a group may keep, repeatedly, until a quarter of the backlog's limit is free. So the groups that keep most lose their messages
+    /// first, and a watch of quiet keys keeps its own. The newest revision always stays.</summary>
     private void TrimBacklog()
     {
-        for (long kept = (_openRevision - _trimmedUpTo) / 2; kept > 0 && _backlog.Bytes - _largestBytes > _maxBacklogBytes / 4 * 3; kept /= 2)
+        for (long keptBytes = _maxBacklogBytes / 2; keptBytes > 0 && _backlog.Bytes - _largestBytes > _maxBacklogBytes / 4 * 3; keptBytes /= 2)
         {
-            _trimmedUpTo = _openRevision - kept;
-            _index.ForEach(group => group.Trim(_trimmedUpTo));
+            _index.ForEach(group => group.Trim(keptBytes, before: _openRevision));
         }
     }
 }

@@ -265,10 +265,13 @@ internal sealed class WatchStream : IDisposable
 
     private bool TryReadHistory(KvReader reader, List<WatchMessage> into, out long neededBytes)
     {
-        neededBytes = Math.Min(PieceBytes, Memory.CapacityBytes / 4);
-        if (!TryReserve(neededBytes))
+        // Settle for a smaller piece, because other clients may hold most of the memory, and never read.
+        for (neededBytes = Math.Min(PieceBytes, Memory.CapacityBytes / 4); !TryReserve(neededBytes); neededBytes /= 2)
         {
-            return false;
+            if (neededBytes <= MemoryBudget.FreeBytes)
+            {
+                return false;
+            }
         }
 
         try

@@ -41,9 +41,10 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
         _scheduler = new VirtualScheduler(clock, _random);
         _passwords = new PasswordHashing(NullLogger<PasswordHashing>.Instance, clock, new CheapHasher(machine));
 
-        // Leave the clients only what a full store would, so that a few megabytes of traffic exhaust their memory.
+        // Leave the clients only what a full store would, or even less, so that a few megabytes of traffic exhaust their memory.
         Budget.ReportStore(Budget.MaxStoreBytes);
         Budget.Streams.Resize(Budget.Streams.CapacityBytes / 3);
+        Budget.Responses.Resize(Budget.Responses.CapacityBytes / _random.Between(1, 4), Budget.Responses.MaxPermitBytes);
         _limits = new ClientLimits(settings, clock);
         Permissions = new Authorizer(this);
         Authenticator = new Authenticator(this, Permissions, _passwords, settings);

@@ -6,10 +6,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Tenants;
 
-/// <summary>Keeps a few watches on one stream for a whole run, and resumes them after each lost connection. It must get exactly the committed changes, and a
+/// <summary>Keeps a few watches on one stream for a whole run, and now and then resumes them on another. It must get exactly the committed changes, and a
 /// progress notification must never skip one.</summary>
 /// <param name="prefixes">The keys of the watches, one prefix each.</param>
-/// <param name="isPrompt">True for a well-behaved client. Otherwise the client pauses, and moves between machines.</param>
+/// <param name="isPrompt">True for a well-behaved client. Otherwise the client pauses between responses.</param>
 internal sealed class WatchClient(ClientContext context, ServiceClient client, string[] prefixes, bool isPrompt)
 {
     private const int ProgressEveryMs = 200;
@@ -21,6 +21,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
     private Watch[] _watches = [];
     private SimulatedHost? _host;
     private long? _lastRevision;
+    private bool _hasCaughtUp;
 
     /// <summary>When the pending progress request was sent, and the revision that was committed then.</summary>
     private (long SentMs, long Revision)? _progress;
@@ -66,8 +67,8 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
             connection.Send(new WatchRequest { CreateRequest = watch.Request with { StartRevision = watch.Revision + 1 } });
         }
 
-        _progress = null;
-        long leaveMs = isPrompt ? long.MaxValue : context.NowMs + _random.Between(0, 6_000);
+        (_progress, _hasCaughtUp) = (null, false);
+        long leaveMs = context.NowMs + _random.Between(0, 6_000);
         for (long askMs = context.NowMs; !IsFinished && !connection.IsClosed && context.NowMs < leaveMs && !(context.NowMs - _progress?.SentMs > TimeoutMs);)
         {
             if (_progress is null && context.NowMs >= askMs)
@@ -98,7 +99,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
         context.World.Trace.Note(revision);
         if (response.Canceled)
         {
-            ExpectProgress(false, $"loses a watch: {response.CancelReason ?? "its revision is compacted"}");
+            ExpectProgress(response.CompactRevision > 0 && !_hasCaughtUp, $"loses a watch: {response.CancelReason ?? "its revision is compacted"}");
             SkipCompacted(watch, response.CompactRevision, host);
         }
         else if (response.Created)
@@ -120,7 +121,7 @@ internal sealed class WatchClient(ClientContext context, ServiceClient client, s
             ExpectProgress(revision >= _progress?.Revision, $"is notified of revision {revision}, but asked after {_progress?.Revision} was committed");
             Array.ForEach(Array.FindAll(_watches, one => one.IsCreated), one => Advance(one, revision, [], host));
             context.World.Coverage.Hit("progress request served");
-            _progress = null;
+            (_progress, _hasCaughtUp) = (null, true);
         }
 
         return !response.Canceled;

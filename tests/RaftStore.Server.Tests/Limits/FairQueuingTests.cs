@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text;
 using Grpc.Core;
+using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Node.Fairness;
 using RaftStore.Server.Tests.Support;
@@ -82,24 +83,24 @@ public sealed class FairQueuingTests
     [Theory]
     [InlineData("/v1/txn")]
     [InlineData("/v3/kv/txn")]
-    public async Task LongBodies_WaitToBeParsed_AreRefusedBeyondTheQueuesMemoryWhileListsStay(string path)
+    public async Task LongBodies_WaitToBeParsed_CountAgainstTheMemoryForRequests(string path)
     {
         await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"));
         PriorityLevel scans = Levels(server).Single(level => level.Name == "scans");
         Action release = TakeAll(server, "scans");
-        QueuedRequest filler = new(scans, new RequestFlowId("other", 1), cost: 1) { Bytes = (int)Math.Min(scans.MaxWaitingBytes, 1 << 30) };
-        filler.OnCompleted(() => filler.Seats.Release(isSample: false));
+        MemoryLimiter memory = server.Service<MemoryBudget>().Requests;
         Task<HttpResponseMessage> list = server.Client.GetAsync("/v1/kv");
-        await TestServer.UntilAsync(() => Task.FromResult(scans.Load.Waiting == 2), "the list is queued");
+        await TestServer.UntilAsync(() => Task.FromResult(scans.Load.Waiting == 1), "the list is queued");
 
         long queued = scans.Load.Queued;
         Task<HttpResponseMessage> write = server.Client.PostAsync(path, Json("{}" + new string(' ', 100_000)));
         await TestServer.UntilAsync(() => Task.FromResult(scans.Load.Queued > queued), "the body has reached the queue");
+        long heldBytes = memory.UsedBytes;
         release();
 
-        Assert.Equal(HttpStatusCode.TooManyRequests, (await write).StatusCode);
-        Assert.NotNull((await write).Headers.RetryAfter?.Delta);
-        Assert.Equal(HttpStatusCode.OK, (await list).StatusCode);
+        Assert.Equal(100_002, heldBytes);
+        Assert.Equal((HttpStatusCode.OK, HttpStatusCode.OK), ((await write).StatusCode, (await list).StatusCode));
+        await TestServer.UntilAsync(() => Task.FromResult(memory.UsedBytes == 0), "the memory is released");
     }
 
     [Fact]
