@@ -98,6 +98,9 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// its connection broke.</summary>
     public bool IsStalled => _stall.StalledMs >= options.StallTimeoutMs + (_hasReconnectedInStall ? 0 : AwaitedBytes / MinBytesPerMs);
 
+    // After HasApplied, entries may be unacknowledged although nothing is in flight. The next write repairs that, but an idle cluster has none.
+    private bool LacksAcknowledgement => State == ProgressState.Replicate && MatchIndex < NextIndex - 1 && _stall.StalledMs >= options.MaxElectionTimeoutMs;
+
     private long AwaitedBytes => State == ProgressState.Probe ? _probe?.Bytes ?? 0 : Inflight.OldestBytes;
 
     /// <summary>True if the follower is a read replica.</summary>
@@ -251,7 +254,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 
     /// <summary>True if a response is so late that the leader should send an empty AppendEntries.</summary>
     public bool IsOverdue(long nowMs) =>
-        (State == ProgressState.Probe ? _probe is not null : Inflight.Count > 0) && nowMs - _awaitedSinceMs > _responseTimeoutMs;
+        (State == ProgressState.Probe ? _probe is not null : Inflight.Count > 0 || LacksAcknowledgement) && nowMs - _awaitedSinceMs > _responseTimeoutMs;
 
     /// <summary>Records that an empty AppendEntries was sent. The timeout doubles until the follower makes progress.</summary>
     public void EmptyAppendSent(long nowMs)

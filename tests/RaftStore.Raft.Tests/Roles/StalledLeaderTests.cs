@@ -151,6 +151,20 @@ public sealed class StalledLeaderTests
         Assert.Equal((false, false, 0), (_first.Raft.IsCommitStalled, others[0].Raft!.IsCommitStalled, Elections));
     }
 
+    // Defect: the leader never asked for the lost acknowledgement, and listed the follower as stalled until the next write.
+    [Fact]
+    public void Follower_FirstAcknowledgementLostInAnIdleCluster_IsNeverStalled()
+    {
+        _cluster = new InMemoryCluster(3, seed: 1) { Filter = message => message.From.Value != 3 };
+        TestMember leader = _cluster.WaitForLeader();
+        _cluster.RunUntil(() => _cluster[3].Raft!.AppliedIndex == leader.Raft!.LastEntry.Index, Second);
+        _cluster.Filter = null;
+
+        _cluster.RunUntil(() => leader.Raft!.Progress.Any(member => member.IsStalled), 10 * Second, mustHold: false);
+
+        Assert.All(leader.Raft!.Progress, member => Assert.Equal((leader.Raft.LastEntry.Index, false), (member.MatchIndex, member.IsStalled)));
+    }
+
     private void Start(int voters, ulong seed = 1)
     {
         _cluster = new InMemoryCluster(voters, seed) { MeasuresRoundTrips = true };
