@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Tests;
 
@@ -7,8 +8,8 @@ public sealed class SeedsTests
 {
     private const ulong Seeds = 200;
 
-    /// <summary>A node starts from a disk that was damaged while in use: about one run in 500 has that.</summary>
-    private const ulong SeedWithARareCoveragePoint = 490;
+    /// <summary>Only about one ordinary run in 500 reaches this coverage point.</summary>
+    private const string RarePoint = "node started from a disk damaged in use";
 
     [Fact]
     [Trait("Category", "Extended")]
@@ -17,7 +18,13 @@ public sealed class SeedsTests
         ConcurrentBag<SimulationResult> results = [];
         ParallelOptions perCore = new() { MaxDegreeOfParallelism = Environment.ProcessorCount };
         Parallel.For(1L, (long)Seeds + 1, perCore, seed => results.Add(Simulator.Run((ulong)seed)));
-        results.Add(Simulator.Run(SeedWithARareCoveragePoint));
+        for (ulong seed = 1; seed <= Seeds && !results.Any(result => result.CoverageHits.ContainsKey(RarePoint)); seed++)
+        {
+            FaultProfile damaging = FaultProfile.Draw(seed) with { Machines = 5, Discovery = null, FalsifiesHashes = false, CorruptsState = false };
+            SimulationResult result = Simulator.Run(seed, damaging with { MembershipEveryMs = 2_000, DamageEveryMs = 300, CrashEveryMs = 700 });
+            Assert.Null(result.Failure);
+            results.Add(result);
+        }
 
         string failures = string.Join(Environment.NewLine, results.Where(result => result.Failure is not null).OrderBy(result => result.Seed)
             .Select(result => $"FAILED, replay with scripts/simulate.sh --seed {result.Seed}: {result.Failure}"));

@@ -6,7 +6,7 @@ namespace RaftStore.Simulation.Model;
 
 /// <summary>Applies the committed log to one more real store, and keeps every change. Runs with services compare their clients' observations with it. They
 /// cannot use <see cref="ModelStore"/>, which knows neither accounts nor a full store; the other runs compare the real store with that model.</summary>
-/// <param name="maxSteps">How many keys one entry may visit.</param>
+/// <param name="maxSteps">How many steps one entry may take. A step changes one key, or scans a few.</param>
 internal sealed class ReferenceStore(long maxSteps)
 {
     private const int StepsAtOnce = 64;
@@ -39,7 +39,7 @@ internal sealed class ReferenceStore(long maxSteps)
             Store.Begin(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
             for (long steps = 0; !Store.Continue(StepsAtOnce, out _); steps += StepsAtOnce)
             {
-                SimAssert.That(steps <= maxSteps, $"entry {entry.Id} visits more than {maxSteps} keys, and all other writes wait for it");
+                SimAssert.That(steps <= maxSteps, $"entry {entry.Id} takes more than {maxSteps} steps, and all other writes wait for it");
             }
         }
 

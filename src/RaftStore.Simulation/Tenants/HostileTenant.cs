@@ -3,7 +3,6 @@ using RaftStore.Kv.Commands;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
-using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 
@@ -114,8 +113,14 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
             operations.Read(new RangeQuery(Keys) { CountOnly = _random.OneIn(2), Limit = 1, Order = (RangeSortOrder)_random.Below(3) });
         }
 
+        KvCompare[] compares = [.. Enumerable.Repeat(compare, DrawSize(60))];
+        for (int left = DrawSize(8) - 1; left > 0; left--)
+        {
+            operations.Transact(new KvTransaction(compares, new KvOperations(), new KvOperations()));
+        }
+
         operations.Delete(new DeleteCommand(Bytes(KeyOf(0))));
-        (_, Problem? problem) = await Client.WriteAsync(new KvTransaction([.. Enumerable.Repeat(compare, DrawSize(60))], operations, new KvOperations()));
+        (_, Problem? problem) = await Client.WriteAsync(new KvTransaction(compares, operations, new KvOperations()));
         context.World.Coverage.Hit("costly request refused", problem?.Type == ProblemType.RangeTooLarge ? 1 : 0);
     });
 
@@ -164,7 +169,7 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
     }
 
     /// <summary>Deletes all keys as a queue's consumer does, and pauses before it reads them. Nobody else has them, so the response must be whole.</summary>
-    private Task DrainAsync() => Client.CallAsync<bool>(async (host, call) =>
+    private async Task DrainAsync() => await Client.CallAsync<bool>(async (host, call) =>
     {
         long installed = host.StartedReplica.Snapshots.Installed;
         using ChangeOutcome outcome = await host.Store.DeleteWithPreviousAsync(call, Keys);

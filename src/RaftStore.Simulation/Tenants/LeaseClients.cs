@@ -124,7 +124,7 @@ internal sealed class LeaseClients(ClientContext context, ServiceClient client)
     // If processes pause and links break, a response may arrive at any later time. A lease then counts only from its request, on the fastest clock.
     private void Promise(LeaseGrant lease, long sentMs)
     {
-        long untilMs = context.Profile.HasMachineFaults ? sentMs + (lease.TtlMs / 2) : Math.Max(sentMs, context.NowMs - ToleranceMs) + lease.TtlMs - 1;
+        long untilMs = context.Profile.HasMachineFaults ? sentMs + (lease.TtlMs / 2) : context.NowMs - ToleranceMs + lease.TtlMs;
         _promises[lease.Id] = Math.Max(untilMs, _promises.GetValueOrDefault(lease.Id));
         CheckPromises();
     }

@@ -1,4 +1,4 @@
-using RaftStore.Simulation.Tracing;
+using System.Runtime.ExceptionServices;
 
 namespace RaftStore.Simulation.Time;
 
@@ -25,7 +25,11 @@ internal sealed class VirtualScheduler(VirtualTimeProvider time, RandomStream ra
     /// <summary>Runs code at once. Async methods that it calls resume on this scheduler.</summary>
     public void Run(Action action)
     {
-        SimAssert.That(_escape is null, $"simulated code has continued on a real thread: {_escape}");
+        if (_escape is not null)
+        {
+            throw new InvalidOperationException($"simulated code has continued on a real thread: {_escape}");
+        }
+
         SynchronizationContext? outer = Current;
         SetSynchronizationContext(this);
         try
@@ -71,7 +75,7 @@ internal sealed class VirtualScheduler(VirtualTimeProvider time, RandomStream ra
         catch (Exception failure)
         {
             // Nobody awaits this task, so the exception has to leave through an event.
-            Post(_ => System.Runtime.ExceptionServices.ExceptionDispatchInfo.Throw(failure), state: null);
+            Post(_ => ExceptionDispatchInfo.Throw(failure), state: null);
         }
     }
 }

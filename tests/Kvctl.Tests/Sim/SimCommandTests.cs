@@ -13,13 +13,13 @@ public sealed class SimCommandTests
     [Fact]
     public async Task Sim_OneSeed_PrintsEventsAndTheTraceHash()
     {
-        Shell.Ran ran = await Run("sim", "--seed", "7");
+        Shell.Ran ran = await Run("sim", "--seed", "5");
 
         string[] lines = ran.Text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
         Assert.Equal((ExitCode.Ok, ""), (ran.Code, ran.Error));
-        Assert.Equal($"trace hash: {Simulator.Run(7).TraceHash}", lines[^1]);
+        Assert.Equal($"trace hash: {Simulator.Run(5).TraceHash}", lines[^1]);
         Assert.StartsWith("every rule held for ", lines[^2], StringComparison.Ordinal);
-        Assert.StartsWith("seed 7: ", lines[0], StringComparison.Ordinal);
+        Assert.StartsWith("seed 5: ", lines[0], StringComparison.Ordinal);
         Assert.DoesNotContain(lines, line => Regex.IsMatch(line, "[a-z][A-Z]"));
         Assert.Contains(lines, line => line.Contains(" ms  ", StringComparison.Ordinal) && line.Contains(" leads term ", StringComparison.Ordinal));
         Assert.Contains(lines, line => line.Contains("committed to entry ", StringComparison.Ordinal));

@@ -136,12 +136,12 @@ public sealed class LeaseExpirerTests
     public void Leases_BusyCluster_EndAfterTheirTtlAndSoon(int syncMs, int maxLateMs)
     {
         TestNode leader = _cluster.RunUntilLeader();
-        Dictionary<long, ValueTask<WriteOutcome>> waiting = [];
+        Dictionary<long, Task<WriteOutcome>> waiting = [];
         Dictionary<long, long> respondedMs = [];
         int ended = 0;
         for (int id = 1; id <= 1200; id++)
         {
-            waiting.Add(id, Start(_cluster.Nodes[id % 3], new GrantLeaseCommand(id, 1000).Encode()));
+            waiting.Add(id, Start(_cluster.Nodes[id % 3], new GrantLeaseCommand(id, 1000).Encode()).AsTask());
             StallFollowers(syncMs > 0 && id % (syncMs / 10) != 0);
             _cluster.Run(10);
             foreach (long done in waiting.Keys.Where(lease => waiting[lease].IsCompleted).ToArray())
