@@ -79,6 +79,15 @@ public sealed class SeedsTests
     [Fact]
     public void Seed2544_PreferredMachineIsDamaged_IsNotRestarted() => Assert.Null(Simulator.Run(2544).Failure);
 
+    // A node that had not caught up yet did not know that authentication was on. It ignored a valid token, and the write was refused as unauthenticated.
+    [Fact]
+    [Trait("Category", "Extended")]
+    public void Seed67_NodeDoesNotKnowOfAuthenticationYet_TokenIsNotIgnored() => Assert.Null(Simulator.Run(67).Failure);
+
+    // A watch's periodic progress notification waited for a client that had paused, and arrived after a newer one for the whole stream.
+    [Fact]
+    public void Seed95_NotificationIsOvertaken_RevisionDoesNotGoBack() => Assert.Null(Simulator.Run(95).Failure);
+
     // A machine was killed while a new term was on its way to its slow disk.
     [Theory]
     [InlineData(1252)]

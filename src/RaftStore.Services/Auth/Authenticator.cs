@@ -130,7 +130,8 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
 
         if (account is null || rules is null)
         {
-            return (anonymous, rules is not { IsEnabled: true } ? null : unsure ?? Authorizer.LoginEnded());
+            // Without authentication, a token is ignored. But a node that has not caught up since its start may not know that authentication is on.
+            return (anonymous, rules is { IsEnabled: true } ? unsure ?? Authorizer.LoginEnded() : unsure is null ? null : permissions.CheckCaughtUp());
         }
 
         if (_known.Count >= MaxKnown)

@@ -60,6 +60,9 @@ internal sealed class WatchSession(
 
     /// <summary>The highest revision from which the client may resume one of its watches.</summary>
     private long _sentRevision;
+
+    /// <summary>The revision of the latest progress notification for all watches.</summary>
+    private long _notifiedRevision;
     private volatile ExceptionDispatchInfo? _failure;
 
     /// <summary>The open watches, for the simulator's checks. Not thread-safe.</summary>
@@ -347,6 +350,7 @@ internal sealed class WatchSession(
                 isSent = _watches.Values.All(watch => watch.Stream.IsHandled(revision));
                 if (isSent)
                 {
+                    _notifiedRevision = revision;
                     await responses.WriteAsync(new WatchResponse { Header = host.HeaderAt(revision), WatchId = NoWatch }, _end.Token);
                 }
             }
@@ -391,6 +395,12 @@ internal sealed class WatchSession(
             using IDisposable? permit = bytes <= MemoryBudget.FreeBytes ? null
                 : await memory.AcquireAsync(call.MemoryOwner, Math.Min(bytes, memory.MaxPermitBytes), Timeout.InfiniteTimeSpan, watch?.Ended ?? _end.Token);
             watch?.Ended.ThrowIfCancellationRequested();
+            if (watch is not null && response is { Events: null, EncodedEvents: null } && response.Header!.Revision < _notifiedRevision)
+            {
+                // A newer notification has overtaken this one, and a client's revision must not go back.
+                return;
+            }
+
             _sentRevision = Math.Max(_sentRevision, response.Header!.Revision);
             await responses.WriteAsync(response, _end.Token);
         }
