@@ -117,7 +117,10 @@ internal sealed class Scenario(Call call, ImmutableSortedDictionary<Factor, int>
         Factor.Keys or Factor.LeasedKeys or Factor.RangeKeys => 1 << 14,
         Factor.DeletedKeys or Factor.Compares or Factor.Reads or Factor.Puts or Factor.Deletes => 1 << 13,
         Factor.KeyBytes or Factor.Watches => 1 << 12,
-        Factor.OldVersions or Factor.Prefixes or Factor.Limit => 1 << 10,
+        Factor.OldVersions or Factor.Limit => 1 << 10,
+
+        // A role must fit into a request of 16 KiB.
+        Factor.Prefixes => 1 << 8,
         Factor.Leases or Factor.Permissions => 1 << 8,
         Factor.Roles or Factor.Depth => 1 << 4,
         _ => 1,
