@@ -161,7 +161,7 @@ internal sealed class Applier
         _isReplaced = false;
 
         // Cancel all reads that still use the dropped state. Readers run on other threads than the event loop.
-#pragma warning disable RS0030 // The callbacks end backups, which are not simulated, and must not run on the event loop.
+#pragma warning disable RS0030 // Only the snapshot endpoints register callbacks, and those must not run on the event loop.
         _ = _dropped.CancelAsync();
 #pragma warning restore RS0030
         _dropped = new CancellationTokenSource();
