@@ -5,9 +5,10 @@ namespace RaftStore.Services.Watches;
 
 /// <summary>All watches that share one query. The group keeps a message until every watch has read it. Each change is looked up and encoded only once per
 /// group. A watch that falls too far behind reads from history instead. Thread-safe.</summary>
+/// <param name="client">The account or address that opened the first watch.</param>
 /// <param name="after">The revision after which the group starts to collect messages.</param>
 /// <param name="backlog">Counts the messages that the group keeps.</param>
-internal sealed class WatchGroup(WatchQuery query, long after, WatchBacklog backlog)
+internal sealed class WatchGroup(WatchQuery query, object client, long after, WatchBacklog backlog)
 {
     /// <summary>About how many bytes of messages a watch reads at a time.</summary>
     private const long ReadBytes = 1 << 20;
@@ -21,6 +22,9 @@ internal sealed class WatchGroup(WatchQuery query, long after, WatchBacklog back
 
     /// <summary>The key range and filters that the group's watches share.</summary>
     public WatchQuery Query => query;
+
+    /// <summary>The client that is responsible for the group's cost.</summary>
+    public object Client => client;
 
     /// <summary>The number of watches in the group.</summary>
     public int Members { get; private set; }

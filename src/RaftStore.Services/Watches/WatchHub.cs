@@ -43,6 +43,12 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <summary>A revision with more changes than this is not dispatched on the event loop.</summary>
     private const int MaxInlineChanges = 8;
 
+    /// <summary>How many pairs of a change and a group one dispatch may match before it defers overlapping groups. That takes about 0.1 s.</summary>
+    private const int MaxMatches = 250_000;
+
+    /// <summary>How many groups of one client may match a key without counting as overlapping.</summary>
+    private const int MaxOverlap = 8;
+
     /// <summary>Guards the index and the lists below. This lock is also held while a watch is added or removed.</summary>
     private readonly Lock _gate = new();
     private readonly WatchIndex _index = new();
@@ -54,6 +60,9 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <summary>Each group's message for the current revision; null if the message was too large.</summary>
     private readonly Dictionary<WatchGroup, WatchMessage?> _open = [];
     private readonly HashSet<WatchGroup> _told = [];
+
+    /// <summary>The groups that are out of the index until the current dispatch ends.</summary>
+    private readonly List<WatchGroup> _deferred = [];
     private readonly WatchBacklog _backlog = new();
 
     /// <summary>The limit on the total size of unread messages. Without a backlog, a burst of large values would force a watch to read from history, which may
@@ -65,6 +74,10 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     private long _largestBytes;
     private long _openRevision;
     private long _openBytes;
+
+    // The last revision of the current dispatch, and how many matches it has found so far.
+    private long _lastRevision;
+    private long _matches;
 
     /// <summary>Pins the changes after <see cref="Seen"/>, so that compaction cannot drop them before the hub has delivered them.</summary>
     private KvReader? _unseen;
@@ -93,8 +106,9 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <summary>Adds a watch.</summary>
     /// <param name="query">The keys and filters of the watch.</param>
     /// <param name="view">The node's latest state.</param>
+    /// <param name="client">The account or address that opens the watch.</param>
     /// <returns>The watch's group. The group receives every matching change after the current revision.</returns>
-    public WatchGroup Join(WatchQuery query, KvView view)
+    public WatchGroup Join(WatchQuery query, KvView view, object client)
     {
         lock (_gate)
         {
@@ -108,7 +122,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
             if (_index.Get(query) is not { } group)
             {
-                group = new WatchGroup(query, _seen, _backlog);
+                group = new WatchGroup(query, client, _seen, _backlog);
                 _index.Add(group);
             }
 
@@ -220,8 +234,11 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
         if (_seen < reader.View.Revision)
         {
+            (_lastRevision, _matches) = (reader.View.Revision, 0);
             reader.VisitChanges(_seen, Copy, Dispatch);
             Publish();
+            _deferred.ForEach(_index.Add);
+            _deferred.Clear();
             Volatile.Write(ref _seen, reader.View.Revision);
         }
     }
@@ -256,6 +273,11 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
         _found.Clear();
         _index.Find(change.Item.Key.Span, _found);
+        if ((_matches += _found.Count) > MaxMatches && _found.Count > MaxOverlap)
+        {
+            DeferOverlappingGroups();
+        }
+
         (WatchedChange? alone, WatchedChange? withPrevious) = (null, null);
         foreach (WatchGroup group in _found)
         {
@@ -280,6 +302,23 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         {
             DropLargestMessages();
         }
+    }
+
+    /// <summary>Overlapping watches multiply the work for each change, and all other watches would wait for it. So a client's overlapping groups read the
+    /// rest of this dispatch from history, where they take turns with other clients.</summary>
+    private void DeferOverlappingGroups()
+    {
+        HashSet<object> greedy = [.. _found.CountBy(group => group.Client).Where(client => client.Value > MaxOverlap).Select(client => client.Key)];
+        foreach (WatchGroup group in _found.Where(group => greedy.Contains(group.Client)))
+        {
+            _index.Remove(group);
+            _open.Remove(group);
+            _deferred.Add(group);
+            _told.Add(group);
+            group.Restart(_lastRevision, quietUpTo: _openRevision - 1);
+        }
+
+        _found.RemoveAll(group => greedy.Contains(group.Client));
     }
 
     /// <summary>Drops the current revision's largest messages until the rest fit into half the memory limit. A watch whose message was dropped reads the

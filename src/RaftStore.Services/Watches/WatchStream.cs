@@ -53,7 +53,7 @@ internal sealed class WatchStream : IDisposable
         _hub = hub;
         _member = new LinkedListNode<WatchStream>(this);
         _timer = host.Time.CreateTimer(Signal, this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        _group = hub.Join(query, view);
+        _group = hub.Join(query, view, (caller.IsAuthenticated ? caller.Name : (object?)caller.From) ?? hub);
         _stallsAtStart = hub.Stalls;
         _revisionLeadAtStart = RevisionLead(view);
         _isInFuture = after > view.Revision;

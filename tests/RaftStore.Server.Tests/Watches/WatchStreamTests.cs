@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Http.Json;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
@@ -82,8 +83,38 @@ public sealed class WatchStreamTests
         Assert.Equal([true, true], found);
     }
 
-    private static async Task<WatchStream> WatchAsync(TestServer server, string key) => (await server.Service<WatchService>()
-        .WatchAsync(new ServiceCallContext(default, RequiredPermission.Keys), new WatchQuery(KeyRange.Only(EtcdCaller.Bytes(key))), after: null)).Stream!;
+    [Fact]
+    public async Task Burst_MatchesManyWatchesOfOneClient_SendsOnlyThoseToHistory()
+    {
+        const int Keys = 600;
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller writer = new(server.BaseAddress);
+        foreach (int[] keys in Enumerable.Range(0, Keys).Chunk(100))
+        {
+            RequestOp[] puts = [.. keys.Select(key => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k/{key}") } })];
+            await writer.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] });
+        }
+
+        WatchStream[] greedy = await Task.WhenAll(Enumerable.Range(0, 500).Select(end => WatchAsync(server, UpTo($"l{end}"), IPAddress.IPv6Loopback)));
+        using WatchStream modest = await WatchAsync(server, UpTo("m"), IPAddress.Loopback);
+        await writer.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l") });
+
+        Assert.Equal((Keys, false), (Assert.Single(await ReadAsync(modest, 1)).Changes.Count, modest.ReadsHistory));
+        Assert.Equal((Keys, true), (Assert.Single(await ReadAsync(greedy[0], 1)).Changes.Count, greedy[0].ReadsHistory));
+
+        // The next change is dispatched to everybody again.
+        await writer.PutAsync("k/next", "1");
+        await ReadAsync(modest, 1);
+        Assert.Equal((1, false), (Assert.Single(await ReadAsync(greedy[0], 1)).Changes.Count, greedy[0].ReadsHistory));
+        Array.ForEach(greedy, watch => watch.Dispose());
+
+        static KeyRange UpTo(string end) => KeyRange.Between(EtcdCaller.Bytes("k"), EtcdCaller.Bytes(end));
+    }
+
+    private static Task<WatchStream> WatchAsync(TestServer server, string key) => WatchAsync(server, KeyRange.Only(EtcdCaller.Bytes(key)), from: null);
+
+    private static async Task<WatchStream> WatchAsync(TestServer server, KeyRange keys, IPAddress? from) => (await server.Service<WatchService>()
+        .WatchAsync(new ServiceCallContext(new Caller(0, null, from), RequiredPermission.Keys), new WatchQuery(keys), after: null)).Stream!;
 
     private static async Task<List<WatchMessage>> ReadAsync(WatchStream watch, int count)
     {
