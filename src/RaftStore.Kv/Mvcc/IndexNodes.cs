@@ -61,7 +61,10 @@ internal abstract class IndexNode
     internal LeafNode Edge(bool isFirst) => this is InnerNode inner ? inner.Children[isFirst ? 0 : ^1].Edge(isFirst) : (LeafNode)this;
 
     /// <summary>True if this subtree has no live version at the given point in history, so a reader can skip the subtree.</summary>
-    internal bool IsEmptyAsOf(ChangeId id) => LiveKeys == 0 && !ChangeId.EndOf(LastRevision).IsAfter(id);
+    internal bool IsEmptyAsOf(ChangeId id) => LiveKeys == 0 && IsUnchangedSince(id);
+
+    /// <summary>True if no slot in this subtree was added or superseded after the given point in history.</summary>
+    internal bool IsUnchangedSince(ChangeId id) => !ChangeId.EndOf(LastRevision).IsAfter(id);
 
     /// <summary>Recomputes <c>Versions</c> and <c>LiveKeys</c> from the node's slots or children.</summary>
     internal abstract void Recount();

@@ -7,12 +7,18 @@ public sealed class RangeCursor
     /// <summary>The memory overhead of each item during sorting, in bytes.</summary>
     private const int SortedItemBytes = 128;
 
+    /// <summary>How many keys one time slice examines. That takes about as long as sending one chunk of a response.</summary>
+    private const int KeysPerSlice = 8192;
+
     private readonly VersionStore _store;
     private readonly ChangeId _asOf;
     private readonly Action? _onProgress;
     private RangeScan _scan;
     private List<(byte[] KeyAndValue, int KeyBytes, VersionMetadata Stamp)>? _sorted;
+    private bool _isSortDone;
+    private (RangeScan? Scan, long Total, long Largest) _measured;
     private int _taken;
+    private long _keysLeft;
 
     /// <param name="asOf">The point in history to read at, unless the query specifies a revision.</param>
     /// <param name="onProgress">A callback that runs before each batch of keys. Reads on the apply thread use no callback.</param>
@@ -39,54 +45,37 @@ public sealed class RangeCursor
     /// <summary>The number of keys in the range, ignoring the query's limit and filters.</summary>
     public long Count() => _store.Count(Query.Range, _asOf);
 
-    /// <summary>The peak memory needed for sorting, in bytes; 0 for key order. Unless the query is in key order, this method has to read the whole
-    /// range.</summary>
-    public long MeasureSorting()
+    /// <summary>Measures the memory for sorting, for one time slice. Unless the query is in key order, that has to read the whole range.</summary>
+    /// <param name="peakBytes">The most memory that sorting needs; 0 for key order.</param>
+    /// <returns>False if the result is not known yet. The next call continues.</returns>
+    public bool TryMeasureSorting(out long peakBytes)
     {
-        if (!IsSorted)
-        {
-            return 0;
-        }
-
-        (long total, long largest) = (0, 0);
-        Scan(BeginScan(), (in KvItemSpan item) =>
+        _keysLeft = KeysPerSlice;
+        bool isOver = !IsSorted || Scan(_measured.Scan ??= BeginScan(), (in KvItemSpan item) =>
         {
             long bytes = Matches(item) ? SortedItemBytes + ToSort(item).Length : 0;
-            (total, largest) = (total + bytes, Math.Max(largest, bytes));
+            (_measured.Total, _measured.Largest) = (_measured.Total + bytes, Math.Max(_measured.Largest, bytes));
             return true;
         });
-        return Math.Min(total, largest * MaxSortedItems);
+        peakBytes = Math.Min(_measured.Total, _measured.Largest * MaxSortedItems);
+        return isOver;
     }
 
     /// <summary>Passes the remaining items to a visitor.</summary>
     /// <returns>True after the last item. False if the visitor declined an item; the next call begins with that item.</returns>
-    public bool Visit(ItemVisitor visitor)
-    {
-        if (Query.CountOnly || More)
-        {
-            return true;
-        }
+    public bool Visit(ItemVisitor visitor) => Visit(visitor, maxKeys: long.MaxValue);
 
-        if (!IsSorted)
-        {
-            return Scan(_scan, (in KvItemSpan item) => !Matches(item) || Offer(item, visitor)) || More;
-        }
-
-        for (_sorted ??= Sort(); _taken < _sorted.Count;)
-        {
-            (byte[] keyAndValue, int keyBytes, VersionMetadata stamp) = _sorted[_taken];
-            if (!Offer(new KvItemSpan(keyAndValue, keyBytes, stamp), visitor))
-            {
-                return More;
-            }
-        }
-
-        return true;
-    }
+    /// <summary>Like <see cref="Visit(ItemVisitor)"/>, but also returns false after one time slice. A filter or a sort can examine many keys for each item, so
+    /// the visitor cannot limit the work itself.</summary>
+    public bool VisitSlice(ItemVisitor visitor) => Visit(visitor, KeysPerSlice);
 
     /// <summary>Goes back to the first item.</summary>
     /// <param name="keepsSorted">False to free the sorted items. They are sorted again if they are read again.</param>
-    public void Reset(bool keepsSorted = true) => (_scan, _taken, More, _sorted) = (BeginScan(), 0, false, keepsSorted ? _sorted : null);
+    public void Reset(bool keepsSorted = true)
+    {
+        _isSortDone &= keepsSorted;
+        (_scan, _taken, More, _sorted) = (BeginScan(), 0, false, _isSortDone ? _sorted : null);
+    }
 
     /// <summary>Enumerates the remaining items. The items are copied lazily, about 64 KiB at a time.</summary>
     public IEnumerable<KvItem> Items()
@@ -122,11 +111,47 @@ public sealed class RangeCursor
         return bytes;
     }
 
+    /// <summary>See <see cref="TryMeasureSorting"/>.</summary>
+    internal long MeasureSorting()
+    {
+        long bytes;
+        while (!TryMeasureSorting(out bytes))
+        {
+        }
+
+        return bytes;
+    }
+
+    private bool Visit(ItemVisitor visitor, long maxKeys)
+    {
+        _keysLeft = maxKeys;
+        if (Query.CountOnly || More)
+        {
+            return true;
+        }
+
+        if (!IsSorted)
+        {
+            return Scan(_scan, (in KvItemSpan item) => !Matches(item) || Offer(item, visitor)) || More;
+        }
+
+        for (Sort(_sorted ??= []); _isSortDone && _taken < _sorted.Count;)
+        {
+            (byte[] keyAndValue, int keyBytes, VersionMetadata stamp) = _sorted[_taken];
+            if (_keysLeft-- <= 0 || !Offer(new KvItemSpan(keyAndValue, keyBytes, stamp), visitor))
+            {
+                return More;
+            }
+        }
+
+        return _isSortDone;
+    }
+
     private RangeScan BeginScan() => new(_store, Query.Range, _asOf, Query.IsDescending && !IsSorted);
 
     private bool Scan(RangeScan scan, ItemVisitor visitor)
     {
-        while (!scan.IsOver)
+        for (; !scan.IsOver && _keysLeft > 0; _keysLeft -= VersionStore.ReadBatch)
         {
             _onProgress?.Invoke();
             if (!scan.VisitBatch(visitor))
@@ -135,7 +160,7 @@ public sealed class RangeCursor
             }
         }
 
-        return true;
+        return scan.IsOver;
     }
 
     private bool Matches(in KvItemSpan item)
@@ -151,31 +176,32 @@ public sealed class RangeCursor
 
     private KvItemSpan ToSort(in KvItemSpan item) => Query.KeysOnly && Query.Order != RangeSortOrder.Value ? item.WithoutValue() : item;
 
-    /// <summary>Returns the first items in the query's order. One item more than the query's limit is returned, so that the caller can detect a truncated
-    /// result.</summary>
-    private List<(byte[], int, VersionMetadata)> Sort()
+    /// <summary>Continues to collect the first items in the query's order. One item more than the query's limit is kept, so that the caller can detect a
+    /// truncated result.</summary>
+    private void Sort(List<(byte[], int, VersionMetadata)> items)
     {
-        List<(byte[], int, VersionMetadata)> items = [];
         ItemVisitor collect = (in KvItemSpan item) =>
         {
             if (Matches(item) && items.Count < MaxSortedItems)
             {
                 items.Add((ToSort(item).KeyAndValue.ToArray(), item.Key.Length, item.Stamp));
+                _keysLeft--;
                 return true;
             }
 
             return !Matches(item);
         };
 
-        for (bool isOver = false; !isOver;)
+        while (!_isSortDone && _keysLeft > 0)
         {
-            isOver = Scan(_scan, collect);
-            items.Sort(Compare);
-            int kept = (int)Math.Min(items.Count, Limit + 1L);
-            items.RemoveRange(kept, items.Count - kept);
+            _isSortDone = Scan(_scan, collect);
+            if (_isSortDone || items.Count == MaxSortedItems)
+            {
+                items.Sort(Compare);
+                int kept = (int)Math.Min(items.Count, Limit + 1L);
+                items.RemoveRange(kept, items.Count - kept);
+            }
         }
-
-        return items;
     }
 
     private int Compare((byte[] Bytes, int KeyBytes, VersionMetadata Stamp) left, (byte[] Bytes, int KeyBytes, VersionMetadata Stamp) right)

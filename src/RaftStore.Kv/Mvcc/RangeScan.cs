@@ -47,7 +47,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
                 at = new IndexCursor(edge, isReverse ? 0 : edge.Count - 1);
             }
 
-            if (!TryPass(at, visitor, ref bytes))
+            if (!TryPass(SkipOldVersions(at), visitor, ref bytes))
             {
                 return false;
             }
@@ -67,6 +67,19 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
         }
 
         return count;
+    }
+
+    /// <summary>Moves to the leaf's next live slot, or to its far end, without reading any version. The states of the slots are those at the scanned revision
+    /// only if the leaf has not changed since.</summary>
+    private IndexCursor SkipOldVersions(IndexCursor at)
+    {
+        (int position, int end, int step) = isReverse ? (at.Position, 0, -1) : (at.Position, at.Leaf.Count - 1, 1);
+        while (position != end && at.Leaf.Slots[position].State != VersionState.Live && at.Leaf.IsUnchangedSince(asOf))
+        {
+            position += step;
+        }
+
+        return at with { Position = position };
     }
 
     /// <summary>Visits the key whose version is at this position, and advances past the key.</summary>

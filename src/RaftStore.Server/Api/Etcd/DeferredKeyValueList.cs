@@ -11,17 +11,11 @@ namespace RaftStore.Server.Api.Etcd;
 /// To a serializer, a deferred list looks empty.</summary>
 internal sealed class DeferredKeyValueList : List<KeyValue>
 {
-    /// <summary>How many items to measure before yielding to other requests. Computing the encoded size of this many items takes about as long as sending one
-    /// chunk of a response.</summary>
-    private const int ItemsPerTimeSlice = 8192;
-
     /// <summary>The key in <see cref="HttpContext.Items"/> for the bytes that the request has copied without a charge.</summary>
     private static readonly object CopiedBytes = new();
 
     private readonly RangeCursor _cursor;
-    private int _items;
     private bool _isWritten;
-    private int _sliceEnd = ItemsPerTimeSlice;
 
     private DeferredKeyValueList(RangeCursor cursor) => _cursor = cursor;
 
@@ -37,7 +31,12 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     /// <returns>The items, and whether the query's limit excluded any items.</returns>
     public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
     {
-        long sortingBytes = call.Http is null ? 0 : cursor.MeasureSorting();
+        long sortingBytes = 0;
+        while (call.Http is not null && !cursor.TryMeasureSorting(out sortingBytes))
+        {
+            await call.Http.NextTimeSlice();
+        }
+
         bool isSortCharged = sortingBytes > MessageMemoryLimiter.FreeBytes;
         if (isSortCharged && await responses.HoldAsync(call.Http!, sortingBytes) is { } refused)
         {
@@ -45,16 +44,11 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
         }
 
         DeferredKeyValueList items = new(cursor);
-        while (!cursor.Visit(items.Measure))
-        {
-            items._sliceEnd += ItemsPerTimeSlice;
-            await (call.Http?.NextTimeSlice() ?? default);
-        }
-
+        await items.VisitAsync(call, items.Measure);
         bool more = cursor.More;
         bool readsNow = call.Http is null || items.EncodedBytes == 0 || TryTakeFreeBytes(call.Http, items.EncodedBytes);
         cursor.Reset(keepsSorted: readsNow || isSortCharged);
-        return (readsNow ? items.Read() : items, more);
+        return (readsNow ? await items.ReadNowAsync(call) : items, more);
     }
 
     /// <summary>Finds all deferred lists in a response.</summary>
@@ -103,7 +97,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     public bool WriteChunk(IBufferWriter<byte> target, int field)
     {
         int written = 0;
-        _isWritten = _isWritten || _cursor.Visit((in KvItemSpan item) =>
+        _isWritten = _isWritten || _cursor.VisitSlice((in KvItemSpan item) =>
         {
             if (written >= ResponseMemoryLimiter.ChunkBytes)
             {
@@ -156,15 +150,33 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
 
     private bool Measure(in KvItemSpan item)
     {
-        if (_items == _sliceEnd)
-        {
-            return false;
-        }
-
         int length = LengthOf(item);
-        (_items, LongestBytes, EncodedBytes) = (_items + 1, Math.Max(LongestBytes, length), EncodedBytes + FieldLength(length) + length);
+        (LongestBytes, EncodedBytes) = (Math.Max(LongestBytes, length), EncodedBytes + FieldLength(length) + length);
         return true;
     }
 
-    private List<KeyValue> Read() => _items == 0 ? [] : [.. Items()];
+    private async ValueTask<List<KeyValue>> ReadNowAsync(EtcdCall call)
+    {
+        List<KeyValue> items = [];
+        if (EncodedBytes > 0)
+        {
+            await VisitAsync(call, (in KvItemSpan item) =>
+            {
+                items.Add(item.ToItem().ToMessage());
+                return true;
+            });
+        }
+
+        _cursor.Reset(keepsSorted: false);
+        return items;
+    }
+
+    /// <summary>Passes all remaining items to a visitor, and takes turns with other long reads.</summary>
+    private async ValueTask VisitAsync(EtcdCall call, ItemVisitor visitor)
+    {
+        while (!_cursor.VisitSlice(visitor))
+        {
+            await (call.Http?.NextTimeSlice() ?? default);
+        }
+    }
 }
