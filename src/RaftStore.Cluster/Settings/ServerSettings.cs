@@ -189,9 +189,10 @@ internal sealed record ServerSettings(FlagSet Flags)
     public bool DisablesFairQueuing { get; init; } = Flags.Switch("disable-fair-queuing",
         "Serves requests in order of arrival, even under overload. One greedy client can then slow down all others.");
 
-    /// <summary>The default lets one transaction compare, read and delete a million keys.</summary>
+    /// <summary>The default lets one transaction read and delete a million keys, or compare 300,000.</summary>
     public int MaxRequestCost { get; init; } = Flags.Number("request-cost-limit", 3 * Million, 1, 1000 * Million,
-        "How many keys one transaction or range delete may visit. A key counts once for each range that contains it. A request that costs more is refused.");
+        "How many keys one transaction or range delete may visit. A key counts once for each range that contains it, and ten times in a comparison. "
+        + "A request that costs more is refused.");
 
     public int RequestsPerSecond { get; init; } = Flags.Number("rate-limit", 0, 0, Million,
         "Requests per second of one client: a user or token, or an address without one. Further requests get 429. 0 means no limit.");

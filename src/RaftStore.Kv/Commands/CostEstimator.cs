@@ -2,6 +2,16 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Commands;
 
+/// <summary>The estimated cost of a command's ranges.</summary>
+/// <param name="Keys">The keys that the command visits. A compared key counts <see cref="ComparisonWeight"/> times.</param>
+/// <param name="Writes">How long later writes wait while the command is applied, as a number of written keys.</param>
+public readonly record struct CommandCost(long Keys, long Writes)
+{
+    /// <summary>Comparisons and deletes make all writes wait, while long reads take turns with other work. But a key can be deleted only once, and compared
+    /// again by every request. So comparisons need the lowest limit.</summary>
+    public const int ComparisonWeight = 10;
+}
+
 /// <summary>Estimates how many keys a command visits in its ranges, without scanning any of them. Each range takes O(log n).</summary>
 /// <remarks>The estimate depends on this node's history, so the state machine must never use it. Operations on single keys cost nothing here: the size of the
 /// command limits them.</remarks>
@@ -9,22 +19,21 @@ namespace RaftStore.Kv.Commands;
 /// <param name="asOf">A point in history that an open reader pins.</param>
 internal sealed class CostEstimator(VersionStore store, ChangeId asOf)
 {
-    /// <summary>Comparing a value counts as one more key for this many bytes of the operand. As many bytes of each stored value may be decompressed.</summary>
-    private const int OperandBytesPerKey = 1 << 10;
-
     /// <summary>The cost of a valid command that is not wrapped in another.</summary>
-    internal long Estimate(ReadOnlyMemory<byte> command)
+    internal CommandCost Estimate(ReadOnlyMemory<byte> command)
     {
         if (command.Span[0] != KvTransaction.Kind)
         {
-            return DeletedBy(command);
+            long keys = DeletedBy(command);
+            return new CommandCost(keys, keys);
         }
 
         KvInvariant.Check(TransactionPlan.Read(command, out TransactionPlan plan) is null, "the cost of an invalid transaction was estimated");
         long puts = Sum(plan, _ => 0, operation => PutCommand.KeyOf(operation).IsEmpty ? 0 : 1);
         long changes = puts + Sum(plan, _ => 0, DeletedBy);
-        return Sum(plan, ComparedBy,
+        long visited = Sum(plan, compare => CommandCost.ComparisonWeight * ComparedBy(compare),
             operation => CommandLayout.TryRead(operation.Span, out ReadRangeCommand read) ? ReadBy(read.Query, puts, changes) : DeletedBy(operation));
+        return new CommandCost(visited, changes - puts + (Sum(plan, ComparedBy, _ => 0) / RangeScan.KeysPerStep));
     }
 
     /// <summary>Adds up all comparisons and the more expensive branch, because the branch that will run is not known yet.</summary>
@@ -35,17 +44,14 @@ internal sealed class CostEstimator(VersionStore store, ChangeId asOf)
         long CostOf(PlannedOperation operation) => operation.Nested is { } nested ? Sum(nested, ofCompare, ofOperation) : ofOperation(operation.Command);
     }
 
-    /// <summary>The cost of scanning current keys. A scan also passes the deleted keys between them, each of which has at least two old versions. But it skips
-    /// the leaves of the index that have no live key.</summary>
+    /// <summary>The cost of a read of current keys. A long read may also pass the deleted keys between them, each of which has at least two old versions. But it
+    /// skips the leaves of the index that have no live key.</summary>
     private static long ScanOf(long keys, long oldVersions) => keys + (Math.Min(oldVersions, keys * IndexNode.Capacity) / 2);
 
     private long DeletedBy(ReadOnlyMemory<byte> command) => CommandLayout.TryRead(command.Span, out DeleteRangeCommand delete) ? SizeOf(delete.Range).Keys : 0;
 
-    private long ComparedBy(KvCompare compare)
-    {
-        (long keys, long oldVersions) = compare.Range is { } range ? SizeOf(range) : default;
-        return ScanOf(keys, oldVersions) + (keys * (compare.Value.Length / OperandBytesPerKey));
-    }
+    /// <summary>A comparison scans the latest state, in which old versions are skipped without being read.</summary>
+    private long ComparedBy(KvCompare compare) => compare.Range is { } range ? SizeOf(range).Keys * compare.CostPerKey : 0;
 
     /// <param name="query">The read.</param>
     /// <param name="puts">The transaction's puts, which may all lie in the range.</param>

@@ -67,6 +67,7 @@ public readonly record struct KvCompare(
     private const int HeaderBytes = 24;
     private const byte RangeFlag = 1;
     private const byte HasEndFlag = 2;
+    private const int OperandBytesPerKey = 1 << 10;
 
     /// <summary>Creates a comparison of a numeric property of one key, such as its version.</summary>
     public static KvCompare Of(ReadOnlyMemory<byte> key, KvCompareTarget target, KvCompareOperator how, long number)
@@ -77,6 +78,10 @@ public readonly record struct KvCompare(
         => new(key, null, KvCompareTarget.Value, how, 0, value);
 
     internal int EncodedBytes => HeaderBytes + Key.Length + (Range?.End?.Length ?? 0) + Value.Length;
+
+    /// <summary>How many keys the comparison of one key counts as: one more for each KiB of the operand. As many bytes of the stored value may be
+    /// decompressed.</summary>
+    internal int CostPerKey => 1 + (Value.Length / OperandBytesPerKey);
 
     /// <summary>Encodes the comparison at the start of a span.</summary>
     internal void Write(Span<byte> target)

@@ -51,8 +51,10 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <param name="chosen">A new object in which this method records the chosen branch.</param>
     internal IEnumerable Check(TransactionPlan plan, TransactionBranch chosen)
     {
-        if (CountsKeys && ((_rangeKeys = CountCompared(plan)) > limits.MaxRangeKeys
-            || plan.Total > Math.Max(HardLimits.MaxPlainOperations, limits.MaxRangeKeys)))
+        bool limitsComparisons = state?.Rules >= RulesVersion.V6;
+        long comparisonCost = CountsKeys || limitsComparisons ? CountCompared(plan) : 0;
+        if ((limitsComparisons && comparisonCost > HardLimits.MaxComparedKeys)
+            || (CountsKeys && (_rangeKeys > limits.MaxRangeKeys || plan.Total > Math.Max(HardLimits.MaxPlainOperations, limits.MaxRangeKeys))))
         {
             Status = KvStatus.RangeTooLarge;
             yield break;
@@ -81,8 +83,31 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
     private static long BytesOf(KeyVersion? version) => version is { } live ? KvResult.ItemBytes + live.StoredBytes : 0;
 
-    private long CountCompared(TransactionPlan plan) => plan.Compares.Sum(compare => compare.Range is { } range ? store.Count(range, asOf) : 0)
-        + plan.Success.Concat(plan.Failure).Sum(operation => operation.Nested is { } nested ? CountCompared(nested) : 0);
+    /// <summary>Adds the keys of all range comparisons, in both branches, to <see cref="_rangeKeys"/>.</summary>
+    /// <returns>Their cost; see <see cref="KvCompare.CostPerKey"/>.</returns>
+    private long CountCompared(TransactionPlan plan)
+    {
+        long cost = 0;
+        foreach (KvCompare compare in plan.Compares)
+        {
+            long keys = compare.Range is { } range ? store.Count(range, asOf) : 0;
+            _rangeKeys += keys;
+            cost += keys * compare.CostPerKey;
+        }
+
+        return cost + CountCompared(plan.Success) + CountCompared(plan.Failure);
+    }
+
+    private long CountCompared(PlannedOperation[] branch)
+    {
+        long cost = 0;
+        foreach (PlannedOperation operation in branch)
+        {
+            cost += operation.Nested is { } nested ? CountCompared(nested) : 0;
+        }
+
+        return cost;
+    }
 
     /// <summary>True if a put depends on the key's previous version. A put that keeps the key's value or lease must read them from the key's previous version.
     /// A put that specifies an existing single-key lease also depends on the previous version, because changing the key ends that lease.</summary>

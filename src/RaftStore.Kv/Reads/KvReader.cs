@@ -127,7 +127,7 @@ public sealed class KvReader : IDisposable
 
     /// <summary>Estimates how many keys a transaction or a range delete would visit in its ranges. Scans nothing, and checks no permission.</summary>
     /// <param name="command">A valid command that is not wrapped in another.</param>
-    public long EstimateCost(ReadOnlyMemory<byte> command) => new CostEstimator(Store, ChangeId.EndOf(View.Revision)).Estimate(command);
+    public CommandCost EstimateCost(ReadOnlyMemory<byte> command) => new CostEstimator(Store, ChangeId.EndOf(View.Revision)).Estimate(command);
 
     /// <summary>Passes the changes after a revision to a visitor, in the order in which they were made.</summary>
     /// <param name="revision">The revision after which to start. The starting revision must be at least <c>FirstChange - 1</c>, and at most the view's

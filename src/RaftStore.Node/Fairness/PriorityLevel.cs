@@ -61,6 +61,9 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>True if a new request need not wait.</summary>
     public bool HasFreeSeat => Volatile.Read(ref _waiting) == 0 && Volatile.Read(ref _usedSeats) < Limit;
 
+    /// <summary>The effective seat limit. While this priority level is throttled, its seat limit is halved to leave some processors free.</summary>
+    public long Limit => _pacer.IsPacing ? (_limit.Seats + 1) / 2 : _limit.Seats;
+
     /// <summary>The number of extra seats for cheap requests: an eighth of the concurrency limit.</summary>
     public long ReserveSeats => Limit / 8;
 
@@ -81,9 +84,6 @@ public sealed class PriorityLevel : IDisposable
 
     /// <summary>The current time on a monotonic clock, in microseconds since approximately 1970.</summary>
     internal long NowUs => _startedUs + (_time.GetElapsedTime(_startedTimestamp).Ticks / TimeSpan.TicksPerMicrosecond);
-
-    /// <summary>The effective seat limit. While this priority level is throttled, its seat limit is halved to leave some processors free.</summary>
-    private long Limit => _pacer.IsPacing ? (_limit.Seats + 1) / 2 : _limit.Seats;
 
     /// <summary>Takes seats without waiting. If no seat is free, the caller should await a <see cref="QueuedRequest"/> instead.</summary>
     /// <remarks>Concurrent calls may all succeed and together exceed the concurrency limit. A small excess is harmless, because the concurrency limit is

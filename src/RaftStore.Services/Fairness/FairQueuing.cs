@@ -67,8 +67,11 @@ internal sealed partial class FairQueuing : IDisposable
         bool isUrgent = call.IsRenewal || (call.Permission & (RequiredPermission)AdminPermissions.All) != RequiredPermission.None;
         PriorityLevel level = isUrgent ? _operators : bytes > 0 ? _writes : _reads;
         int queuedBytes = Math.Min(bytes, MemoryBudget.FreeBytes);
-        return new AdmissionTicket(level.TryTake(cost, out ConcurrencyPermit seats)
-            ? null : new QueuedRequest(level, FlowOf(call.Caller), cost) { Bytes = queuedBytes, MaxWaitMs = MaxWaitMs(call) }, seats);
+
+        // A costly request takes all seats, and pays the rest afterwards. If it had to pay in advance, it would never get its turn on a busy node.
+        long seats = Math.Min(cost, level.Limit);
+        return new AdmissionTicket(level.TryTake(seats, out ConcurrencyPermit permit)
+            ? null : new QueuedRequest(level, FlowOf(call.Caller), seats) { Bytes = queuedBytes, MaxWaitMs = MaxWaitMs(call) }, permit, cost - seats);
     }
 
     /// <summary>Waits until a long read may run its next time slice on the thread pool. The time slice ends when the caller next waits, so waiting for a slow
@@ -132,7 +135,8 @@ internal sealed partial class FairQueuing : IDisposable
 }
 
 /// <summary>The result of <see cref="FairQueuing.Admit"/>. The default value represents a call that is exempt from queuing.</summary>
-internal readonly struct AdmissionTicket(QueuedRequest? queued, ConcurrencyPermit seats)
+/// <param name="unpaidCost">The part of the estimated cost that exceeds the seats.</param>
+internal readonly struct AdmissionTicket(QueuedRequest? queued, ConcurrencyPermit seats, long unpaidCost)
 {
     /// <summary>The queued request, which the caller must await; null if the call was admitted at once. See <see cref="FairQueuing.Explain"/> for a
     /// rejection.</summary>
@@ -141,7 +145,8 @@ internal readonly struct AdmissionTicket(QueuedRequest? queued, ConcurrencyPermi
     /// <summary>Releases the call's seats. Call this exactly once.</summary>
     /// <param name="hasSucceeded">True if the write was applied or the read was confirmed.</param>
     /// <param name="extraCost">See <see cref="RequestCost.Extra"/>.</param>
-    public void End(bool hasSucceeded, long extraCost = 0) => (queued?.Seats ?? seats).Release(hasSucceeded, extraCost);
+    public void End(bool hasSucceeded, long extraCost = 0) =>
+        (queued?.Seats ?? seats).Release(hasSucceeded, hasSucceeded ? Math.Max(unpaidCost, extraCost) : 0);
 }
 
 /// <summary>The result of <see cref="FairQueuing.NextTimeSlice"/>. Await it once. A <c>default</c> instance is already completed.</summary>

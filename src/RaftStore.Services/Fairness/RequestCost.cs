@@ -9,8 +9,8 @@ internal static class RequestCost
     /// about as long as applying one key.</summary>
     private const int BytesPerSeat = 2 << 10;
 
-    /// <summary>The estimated cost of a range operation, whose size is not known in advance. Even at the lowest concurrency limit, four range operations can
-    /// run at once.</summary>
+    /// <summary>The cost of a range, apart from its <see cref="CommandCost.Writes"/>: the range is counted, and a short result is copied while the entry is
+    /// applied. Even at the lowest concurrency limit, four small ranges can run at once.</summary>
     private const int RangeSeats = 64;
 
     /// <summary>Estimates the cost before the command is proposed.</summary>
@@ -22,7 +22,7 @@ internal static class RequestCost
     public static long Estimate(KvTransaction transaction, int bytes) =>
         Math.Max(1, transaction.Parts + ((long)transaction.Ranges * RangeSeats)) + (bytes / BytesPerSeat);
 
-    /// <summary>The part of a write's cost that is known only afterwards, based on how many keys the write deleted or counted.</summary>
+    /// <summary>How many keys a write really deleted or counted. For a revoked lease, that is known only afterwards.</summary>
     public static long Extra(in KvResult result)
     {
         long keys = result.Deleted;

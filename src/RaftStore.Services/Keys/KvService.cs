@@ -143,7 +143,7 @@ internal sealed class KvService(
             return new ChangeOutcome(default, read.Problem);
         }
 
-        if (transaction.Ranges > 0 && CheckCost(read.Reader, command) is { } tooCostly)
+        if (transaction.Ranges > 0 && CheckCost(command) is { } tooCostly)
         {
             // A caller without permission must not learn how many keys the ranges have.
             return new ChangeOutcome(default, MayPropose(call.Caller, command) ? tooCostly : Authorizer.Refuse(isAuthenticated: true));
@@ -250,29 +250,26 @@ internal sealed class KvService(
     private async ValueTask<Problem?> CheckCostAsync(ServiceCallContext call, ReadOnlyMemory<byte> command, int ranges)
     {
         // This node may be behind. Catch up before refusing a write, and before admitting one whose ranges multiply the keys that this node lacks.
-        return ranges == 1 && CheckLatest() is null ? null : OutcomeMapper.BeforeWrite(await Replica.ConfirmReadAsync(
-            DeadlineOf(call), ContinuationThread.ThreadPool, call.WaitsForLeader)) ?? CheckLatest();
-
-        Problem? CheckLatest()
-        {
-            using KvReader? reader = Replica.OpenReader();
-            return CheckCost(reader, command);
-        }
+        return ranges == 1 && CheckCost(command) is null ? null : OutcomeMapper.BeforeWrite(await Replica.ConfirmReadAsync(
+            DeadlineOf(call), ContinuationThread.ThreadPool, call.WaitsForLeader)) ?? CheckCost(command);
     }
 
-    /// <param name="reader">The state to estimate the cost in; null while this node loads a snapshot.</param>
+    private Problem? CheckCost(ReadOnlyMemory<byte> command) => EstimateCost(command) is not { Keys: var keys } ? OutcomeMapper.Loading()
+        : keys <= settings.MaxRequestCost ? null : OutcomeMapper.TooCostly(keys, settings.MaxRequestCost);
+
     /// <param name="command">A transaction or a range delete.</param>
-    private Problem? CheckCost(KvReader? reader, ReadOnlyMemory<byte> command)
+    /// <returns>The cost in this node's latest state; null while the node loads a snapshot.</returns>
+    private CommandCost? EstimateCost(ReadOnlyMemory<byte> command)
     {
+        using KvReader? reader = Replica.OpenReader();
         try
         {
-            return reader?.EstimateCost(command) is not { } cost ? OutcomeMapper.Loading()
-                : cost <= settings.MaxRequestCost ? null : OutcomeMapper.TooCostly(cost, settings.MaxRequestCost);
+            return reader?.EstimateCost(command);
         }
         catch (RevisionCompactedException)
         {
             // A snapshot has just replaced the reader's state.
-            return OutcomeMapper.Loading();
+            return null;
         }
     }
 
@@ -281,7 +278,7 @@ internal sealed class KvService(
     private async ValueTask<ChangeOutcome> ProposeAsync(
         ServiceCallContext call, ReadOnlyMemory<byte> unguarded, long seats, int ranges, bool hasValues, ContinuationThread resumeOn)
     {
-        AdmissionTicket admission = fairness.Admit(call, seats, unguarded.Length);
+        AdmissionTicket admission = fairness.Admit(call, seats + (ranges == 0 ? 0 : EstimateCost(unguarded)?.Writes ?? 0), unguarded.Length);
         if (admission.Queued is not null)
         {
             // The wait in the queue counts towards the request's timeout.

@@ -24,7 +24,7 @@ internal static class Attacks
         ("slow-bodies", client => client.RepeatAsync(Endless, 100, _ => SendSlowlyAsync(client))),
         ("unread-responses", client => client.RepeatAsync(200, 8, index => LeaveUnreadAsync(client, index))),
         ("small-puts", client => client.RepeatAsync(Endless, 128, index => PutAsync(client, $"{Prefix}flood/{index % 5000}", Mebibyte.AsMemory(0, 100)))),
-        ("costly-transactions", client => client.RepeatAsync(Endless, 2, index => client.Api.CallAsync(EtcdMethods.Txn, CostlyTransaction(index)))),
+        ("costly-transactions", client => client.RepeatAsync(Endless, 8, index => client.Api.CallAsync(EtcdMethods.Txn, CostlyTransaction(index)))),
         ("logins", client => client.RepeatAsync(Endless, 16, index => client.Api.LoginAsync("logins", index % 50 == 49 ? $"{index}" : AccountClient.Password))),
         ("vanishing", VanishAsync),
     ];
@@ -88,13 +88,14 @@ internal static class Attacks
         await call.RequestStream.CompleteAsync();
     }
 
-    /// <summary>Compares or sorts all short keys, up to 64 times. Some of these transactions are above the default cost limit, and some just below.</summary>
+    /// <summary>Compares all short keys up to 4 times, or sorts them up to 40 times. Some of these transactions are above the default cost limit, and some
+    /// just below.</summary>
     private static TxnRequest CostlyTransaction(int index)
     {
         (ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) = (Bytes(ConfinedCluster.ShortKeys), Bytes(Operations.EndOf(ConfinedCluster.ShortKeys)));
-        int times = 1 + (index * 7 % 64);
+        int times = 1 + (index % 4);
         RequestOp sort = new() { RequestRange = new() { Key = start, RangeEnd = end, SortTarget = SortTarget.Mod, Limit = 10 } };
-        return index % 3 == 2 ? new TxnRequest { Success = [.. Enumerable.Repeat(sort, times)] } : new TxnRequest
+        return index % 3 == 2 ? new TxnRequest { Success = [.. Enumerable.Repeat(sort, 10 * times)] } : new TxnRequest
         {
             Compare = [.. Enumerable.Repeat(new Compare { Key = start, RangeEnd = end, Result = CompareResult.Greater }, times)],
             Success = [Operations.Put($"{Prefix}costly", default)],

@@ -30,12 +30,13 @@ public sealed class CostEstimatorTests : IDisposable
         nested.Transact(new KvTransaction([EveryKey], Reading(new RangeQuery(All)), Reading(new RangeQuery(All))));
         nested.Delete(new DeleteRangeCommand(All));
 
-        Assert.Equal(600, CostOf(new KvTransaction([EveryKey, EveryKey], Reading(new RangeQuery(All)), nested)));
+        KvTransaction transaction = new([EveryKey, EveryKey], Reading(new RangeQuery(All)), nested);
+        Assert.Equal(new CommandCost(Keys: 3300, Writes: 109), Estimate(transaction.Encode()));
     }
 
     [Fact]
     public void Compare_WithALongValue_CostsMore()
-        => Assert.Equal(400, CostOf(new KvTransaction([EveryKey with { Target = KvCompareTarget.Value, Value = new byte[3 << 10] }], new(), new())));
+        => Assert.Equal(4000, CostOf(new KvTransaction([EveryKey with { Target = KvCompareTarget.Value, Value = new byte[3 << 10] }], new(), new())));
 
     [Fact]
     public void Read_ThatStopsEarly_CostsOnlyWhatItVisits()
@@ -77,7 +78,9 @@ public sealed class CostEstimatorTests : IDisposable
 
     private long CostOf(KvTransaction transaction) => CostOf(transaction.Encode());
 
-    private long CostOf(ReadOnlyMemory<byte> command)
+    private long CostOf(ReadOnlyMemory<byte> command) => Estimate(command).Keys;
+
+    private CommandCost Estimate(ReadOnlyMemory<byte> command)
     {
         using KvReader reader = _store.OpenReader()!;
         return reader.EstimateCost(command);

@@ -133,6 +133,31 @@ public sealed class FairQueuingTests
     }
 
     [Fact]
+    public async Task CostlyWrites_WhileTheLogHangs_AreProposedOneAtATimeAndLetACheapOnePass()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"), ("enable-fault-injection", "true"));
+        using EtcdCaller greedy = new(server.BaseAddress);
+        PriorityLevel writes = Levels(server).Single(level => level.Name == "writes");
+        foreach (int[] keys in Enumerable.Range(0, 500).Chunk(100))
+        {
+            RequestOp[] puts = [.. keys.Select(key => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k/{key}") } })];
+            await greedy.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] });
+        }
+
+        (await server.Client.PostAsync("/v1/faults", Json("""{"stallLogMs":600000}"""))).EnsureSuccessStatusCode();
+        DeleteRangeRequest all = new() { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l") };
+        Task first = greedy.CallAsync(EtcdMethods.DeleteRange, all);
+        await TestServer.UntilAsync(() => Task.FromResult(writes.Load.UsedSeats == writes.Limit), "the first delete has all seats");
+        Task second = greedy.CallAsync(EtcdMethods.DeleteRange, all);
+        await TestServer.UntilAsync(() => Task.FromResult(writes.Load.Waiting == 1), "the second delete is queued");
+        Task cheap = server.Client.PutAsync("/v1/kv/x", Json("x"));
+        await TestServer.UntilAsync(() => Task.FromResult(writes.Load.UsedSeats == writes.Limit + 1), "the put has a seat");
+
+        (await server.Client.DeleteAsync("/v1/faults")).EnsureSuccessStatusCode();
+        await Task.WhenAll(first, second, cheap);
+    }
+
+    [Fact]
     public async Task Write_FairQueuingIsDisabled_NeedsNoSeat()
     {
         await using TestServer server = await TestServer.StartReadyAsync(("disable-fair-queuing", "true"));

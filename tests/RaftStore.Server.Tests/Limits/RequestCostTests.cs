@@ -32,9 +32,9 @@ public sealed class RequestCostTests : IAsyncLifetime
     [Fact]
     public async Task EtcdRequests_AboveTheLimit_AreRefusedAndChangeNothing()
     {
-        Compare compare = new() { Key = Bytes("t/a"), RangeEnd = Bytes("t/b"), Result = CompareResult.Greater };
-        RequestOp read = new() { RequestRange = new() { Key = compare.Key, RangeEnd = compare.RangeEnd } };
-        RequestOp delete = new() { RequestDeleteRange = new() { Key = compare.Key, RangeEnd = compare.RangeEnd } };
+        Compare compare = new() { Key = Bytes("t/a0"), RangeEnd = Bytes("t/a1"), Result = CompareResult.Greater };
+        RequestOp read = new() { RequestRange = new() { Key = Bytes("t/a"), RangeEnd = Bytes("t/b") } };
+        RequestOp delete = new() { RequestDeleteRange = new() { Key = Bytes("t/a"), RangeEnd = Bytes("t/b") } };
         TxnRequest[] costly =
         [
             new() { Compare = [compare, compare], Success = [delete] },
