@@ -3,7 +3,7 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.StateMachine;
 
-/// <summary>On the leader: remembers when clients got the responses to their grants and renewals. The state machine counts a TTL from the proposal, but a
+/// <summary>Remembers when clients got the responses to their grants and renewals. The state machine counts a TTL from the proposal, but a
 /// client counts it from the response. A slow entry, a slow disk or a lagging follower can put seconds between the two. Event loop only.</summary>
 internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
 {
@@ -32,6 +32,11 @@ internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
         if (context.IsLeader && response != _newest && _pending.Count < MaxCount)
         {
             _pending.Enqueue((_newest = response, context.NowMs));
+        }
+        else if (!context.IsLeader && _pending.Count == 0 && context.Core.StalenessMs(context.NowMs) is >= 0 and <= MaxWaitMs)
+        {
+            // This follower may lead next. It applies the entry at about the time of the response, unless it is catching up.
+            Record(batch.ClusterTimeMs);
         }
     }
 
@@ -62,12 +67,15 @@ internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
     /// <summary>Records that the oldest pending response, and every later one, may be sent only now.</summary>
     private void RecordOldest()
     {
-        if (!_pending.TryPeek(out (PendingResponse Response, long AppliedMs) oldest))
+        if (_pending.TryPeek(out (PendingResponse Response, long AppliedMs) oldest))
         {
-            return;
+            Record(oldest.Response.ProposedMs);
         }
+    }
 
-        if (_proposedMs.Count > 0 && oldest.Response.ProposedMs - _proposedMs[^1] < ResolutionMs)
+    private void Record(long proposedMs)
+    {
+        if (_proposedMs.Count > 0 && proposedMs - _proposedMs[^1] < ResolutionMs)
         {
             _respondedMs[^1] = context.NowMs;
             return;
@@ -79,7 +87,7 @@ internal sealed class LeaseResponseTimes(LoopContext context) : LoopComponent
             _respondedMs.RemoveRange(0, MaxCount / 2);
         }
 
-        _proposedMs.Add(oldest.Response.ProposedMs);
+        _proposedMs.Add(proposedMs);
         _respondedMs.Add(context.NowMs);
     }
 

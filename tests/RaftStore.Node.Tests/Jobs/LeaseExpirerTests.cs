@@ -162,6 +162,26 @@ public sealed class LeaseExpirerTests
         Assert.InRange(ended, 600, 1200);
     }
 
+    // The TTL is longer than a new leader's grace period.
+    [Fact]
+    public void Lease_LeaderLostAfterALateResponse_LivesItsTtlAfterTheResponse()
+    {
+        TestNode old = _cluster.RunUntilLeader();
+        StallFollowers(true);
+        ValueTask<WriteOutcome> response = Start(old, new GrantLeaseCommand(1, 20_000).Encode());
+        _cluster.Run(3000);
+        StallFollowers(false);
+        _cluster.Await(response);
+        long respondedMs = _cluster.NowMs;
+        _cluster.Run(500);
+        _cluster.Isolate(old);
+        _cluster.RunUntil(() => Next(old) is not null, "another node leads");
+
+        _cluster.RunUntil(() => Count(Next(old)!) == 0, "the lease has ended", limitMs: 30_000);
+
+        Assert.InRange(_cluster.NowMs - respondedMs, 20_000, 23_000);
+    }
+
     // An older member would stop at an entry with a cutoff.
     [Fact]
     public void Lease_RulesNotFinalized_EndsWithoutACutoff()
