@@ -122,7 +122,7 @@ public sealed record NodeStatus
 /// <summary>A member that has too little memory for the store.</summary>
 /// <param name="Id">The member's id.</param>
 /// <param name="QuotaBytes">The largest quota that fits in the member's memory.</param>
-/// <param name="StoreBytes">The size of the store without history, when the list of such members last changed.</param>
+/// <param name="StoreBytes">The quota that the member needed when the list of such members last changed.</param>
 public sealed record SmallMember(NodeId Id, long QuotaBytes, long StoreBytes);
 
 /// <summary>A damaged snapshot received from another node. This node asks the sender to resend the damaged snapshot.</summary>

@@ -123,7 +123,9 @@ internal sealed class MemoryMonitor : IDisposable
         }
         else if (_isLow)
         {
-            NodeLog.MemoryLow(_log, usedBytes, _budget.TotalBytes, status.Term, status.AppliedIndex);
+            // Name the limit that was reached: a store can outgrow its own share while the rest of the budget is free.
+            NodeLog.MemoryLow(_log, usedBytes, usedBytes < _budget.TotalBytes / 16 * 15 ? _budget.QuotaBytes : _budget.TotalBytes,
+                status.Term, status.AppliedIndex);
         }
         else
         {

@@ -134,7 +134,7 @@ internal static partial class NodeLog
     public static partial void MembersChanged(ILogger log, string voters, string learners, string change, long term, long appliedIndex);
 
     [LoggerMessage(2352, LogLevel.Warning,
-        "{Member} has memory for {LimitBytes} bytes of keys, but the store holds {UsedBytes}. {Effect}. Restart it with more --max-memory (term {Term}, "
+        "{Member} has memory for {LimitBytes} bytes of keys, but the store needs {UsedBytes}. {Effect}. Restart it with more --max-memory (term {Term}, "
         + "applied index {AppliedIndex})")]
     public static partial void MemberTooSmall(ILogger log, string member, long limitBytes, long usedBytes, string effect, long term, long appliedIndex);
 

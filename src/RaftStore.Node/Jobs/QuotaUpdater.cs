@@ -34,7 +34,7 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer
         // Do not rely on an old report, because the learner may have restarted with another budget.
         if (_term == context.Core.Term && _reports.TryGetValue(learner, out var report) && report.Round >= _round - 1 && applier.Store is { } store)
         {
-            return report.QuotaBytes == 0 || report.QuotaBytes >= NeededBytes(store.Current, store.Current.Limits.MemoryQuotaBytes);
+            return report.QuotaBytes == 0 || report.QuotaBytes >= NeededBy(learner, store.Current, store.Current.Limits.MemoryQuotaBytes);
         }
 
         // A promotion is waiting, so start the next round early.
@@ -78,6 +78,10 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer
     // History does not count, because it gives way. A member that fits the quota is never too small, even if the store is slightly above the quota.
     private static long NeededBytes(KvView view, long memoryQuotaBytes) => Math.Min(view.LiveBytes, Math.Min(view.Limits.QuotaBytes, memoryQuotaBytes));
 
+    // A promotion can wait, but compacted history is gone. So a learner needs room for the history and for growth too, unless it has about the present quota.
+    private long NeededBy(NodeId member, KvView view, long memoryQuotaBytes) => Math.Max(NeededBytes(view, memoryQuotaBytes),
+        context.Core.Configuration.IsVoter(member) ? 0 : Math.Min(view.UsedBytes / 3 * 4, Math.Min(view.Limits.QuotaBytes, memoryQuotaBytes) / 16 * 15));
+
     // The voters, and the learners that may become voters.
     private IEnumerable<NodeId> Members() => context.Core.Configuration.Members.Where(member => !member.IsReadReplica).Select(member => member.Id);
 
@@ -98,10 +102,10 @@ internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer
             proposer.TryPropose(new SettingsCommand([new KvSettingChange(Setting, quota)]));
         }
 
-        NodeId[] small = [.. Members().Where(id => QuotaOf(id) < NeededBytes(view, quota))];
+        NodeId[] small = [.. Members().Where(id => QuotaOf(id) < NeededBy(id, view, quota))];
         if (!small.SequenceEqual(context.SmallMembers.Select(known => known.Id)))
         {
-            context.SmallMembers = [.. small.Select(id => new SmallMember(id, _reports[id].QuotaBytes, view.LiveBytes))];
+            context.SmallMembers = [.. small.Select(id => new SmallMember(id, _reports[id].QuotaBytes, NeededBy(id, view, quota)))];
         }
     }
 

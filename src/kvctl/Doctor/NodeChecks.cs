@@ -120,7 +120,7 @@ internal static class NodeChecks
             yield return Finding.Error($"{small.Name} has too little memory for the store. {effect}", MatchVoters, small.Name);
         }
 
-        foreach (NodeDiagnostics node in cluster.Nodes.Where(node => node.Status.HasMemory == false))
+        foreach (NodeDiagnostics node in cluster.Nodes.Where(node => node.Status.HasMemory == false && !IsTooSmall(node)))
         {
             yield return node.IsReadReplica
                 ? Finding.Error($"The read replica {node.Name} is short of memory. It receives no changes, and refuses requests.", MatchVoters, node.Name)
@@ -155,8 +155,8 @@ internal static class NodeChecks
             yield return Finding.Ok($"{Use(fullest)} No member is closer to its limit.");
         }
 
-        bool SetsQuota(NodeDiagnostics node)
-            => node.Status.Role != "learner" && !cluster.View.Rows.Any(row => row.Status == node.Status && row.Member?.TooSmall == true);
+        bool IsTooSmall(NodeDiagnostics node) => cluster.View.Rows.Any(row => row.Status == node.Status && row.Member?.TooSmall == true);
+        bool SetsQuota(NodeDiagnostics node) => node.Status.Role != "learner" && !IsTooSmall(node);
         static long Budget(NodeDiagnostics node) => node.Status.Memory!.LimitBytes;
         static double Share(NodeDiagnostics node) => (double)node.Status.Memory!.UsedBytes / Budget(node);
         static string Use(NodeDiagnostics node) => $"{node.Name} uses {Size(node.Status.Memory!.UsedBytes)} of its memory budget of {Size(Budget(node))}.";

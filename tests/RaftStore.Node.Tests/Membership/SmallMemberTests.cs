@@ -42,9 +42,13 @@ public sealed class SmallMemberTests
         Assert.Empty(_cluster.Leader.Status.SmallMembers);
     }
 
-    [Fact]
-    public void Promotion_ByHandThroughAFollower_NeedsForce()
+    // The second learner has room for the keys, but not for a third more.
+    [Theory]
+    [InlineData(Small)]
+    [InlineData(StoreBytes / 8 * 9)]
+    public void Promotion_ByHandThroughAFollower_NeedsForce(long quotaBytes)
     {
+        _quotas[4] = quotaBytes;
         TestNode follower = _cluster.Followers[0];
         TestNode learner = Join(autoPromote: false);
 
