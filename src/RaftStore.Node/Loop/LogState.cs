@@ -141,8 +141,8 @@ internal sealed class LogState
     /// segments can be deleted.</summary>
     public long PurgeableBytes => Math.Max(0, LengthBytes - _writer.SegmentBytes);
 
-    /// <summary>The disk space that is free, or that the log holds and can reuse, in bytes.</summary>
-    public long UsableBytes => _writer.FreeBytes + LengthBytes + _reservedBytes;
+    /// <summary>The disk space that is free, or that the log holds and can give back, in bytes. The log always keeps a segment.</summary>
+    public long UsableBytes => _writer.FreeBytes + LengthBytes + _reservedBytes - _writer.SegmentBytes;
 
     /// <summary>Keeps this many bytes free for snapshots. If the disk is nearly full, the log also returns its unused space to the file system.</summary>
     public void LeaveFree(long neededBytes)

@@ -134,9 +134,11 @@ internal sealed class SnapshotScheduler : LoopComponent
             long neededBytes = (_saving?.Space ?? SpaceFor(stateBytes)).NeededBytes(stateBytes, _context.Options.LogReserveBytes);
             _log.LeaveFree(_context.NowMs < _incoming.UntilMs ? Math.Max(neededBytes, _incoming.Bytes) : neededBytes);
 
-            // The disk must hold the previous snapshot, the next one, and the log between them. Compacting is useless if even the keys alone have no room.
-            _context.DiskQuotaBytes = _log.Shortage?.FreeBytes <= store.Current.LiveBytes
-                ? 0 : (_log.UsableBytes + _latestBytes + (_saving?.Space.WrittenBytes ?? 0)) / 3;
+            // The disk must hold the previous snapshot, the next one, and the log between them. If the next one does not fit, the state is too large in any
+            // case. Compacting is useless if even the keys alone have no room.
+            long quotaBytes = (_log.UsableBytes + _latestBytes + (_saving?.Space.WrittenBytes ?? 0)) / 3;
+            _context.DiskQuotaBytes = _log.Shortage is not { FreeBytes: var freeBytes } ? Math.Max(1, quotaBytes)
+                : freeBytes <= store.Current.LiveBytes ? 0 : Math.Max(1, Math.Min(quotaBytes, store.SnapshotBytes - 1));
         }
     }
 

@@ -253,6 +253,24 @@ public sealed class NodeCapacityTests
         Assert.InRange(leader.Replica.View.HistoryBytes, 500 << 10, 3 << 20);
     }
 
+    // Defect: the segments that a log always keeps counted as room for the state. So history filled the rest, and was never compacted.
+    [Theory]
+    [InlineData(1200)]
+    [InlineData(1000)]
+    public void History_OnADiskOfAFewSegments_NeverStopsPutsForGood(int diskKibibytes)
+    {
+        TestCluster cluster = new(1, segmentBytes: 256 << 10);
+        TestNode node = cluster.RunUntilLeader();
+        node.Disk.CapacityBytes = diskKibibytes << 10;
+
+        for ((int stored, long storedMs) = (0, cluster.NowMs); stored < 600; cluster.Run(100))
+        {
+            bool isStored = cluster.Await(cluster.Write(node, "k", new string('x', 2000))).Certainty == WriteCertainty.Applied;
+            (stored, storedMs) = isStored ? (stored + 1, cluster.NowMs) : (stored, storedMs);
+            Assert.True(cluster.NowMs - storedMs < 30_000, $"puts fail after {stored} of them");
+        }
+    }
+
     // With one full disk of three, puts still work. With no free space at all, they would not work after a compaction either.
     [Theory]
     [InlineData(3, 256 << 10)]
