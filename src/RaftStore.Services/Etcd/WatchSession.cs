@@ -97,8 +97,8 @@ internal sealed class WatchSession(
     {
         _end.Cancel();
         await Task.WhenAll(_tasks).SuppressThrowing();
-        _sendLock.Dispose();
-        _turn.Dispose();
+
+        // The locks have no waiters left, and hold no resource. Disposing of one formats a stack trace, which costs more than the rest of a stream.
         _end.Dispose();
     }
 
