@@ -20,6 +20,9 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>The attached keys, in byte order.</summary>
     public IReadOnlyCollection<byte[]> Keys => KeySet;
 
+    /// <summary>The memory of <see cref="Keys"/>, in bytes.</summary>
+    public long KeyBytes => KeySet.Bytes;
+
     /// <summary>The same keys as <see cref="Keys"/>, in the packed form that the apply thread uses.</summary>
     internal PackedKeySet KeySet { get; init; } = PackedKeySet.Empty;
 

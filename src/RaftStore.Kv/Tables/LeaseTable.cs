@@ -38,7 +38,7 @@ internal sealed class LeaseTable : StateTable
     /// <summary>How many grants and renewals this table has seen. This counter is not replicated.</summary>
     internal long Starts { get; private set; }
 
-    internal override TableView Freeze() => _view ??= new LeasesView(_leases, _leader, _sum);
+    internal override TableView Freeze() => _view ??= new LeasesView(_leases, _leader, _sum) { MemoryBytes = StoredBytes + _keyBytes };
 
     /// <summary>The lease with that id; null if there is none.</summary>
     internal KvLease? Find(long id) => _leases.GetValueOrDefault(id);
@@ -290,6 +290,12 @@ public sealed class LeasesView : TableView
 
     /// <summary>All leases, in the order of their ids.</summary>
     public IEnumerable<KvLease> All => _leases.Values;
+
+    /// <summary>The number of leases.</summary>
+    public int LeaseCount => _leases.Count;
+
+    /// <summary>About how many bytes of memory all leases and their keys take.</summary>
+    public long MemoryBytes { get; internal init; }
 
     internal override uint Id => 2;
 

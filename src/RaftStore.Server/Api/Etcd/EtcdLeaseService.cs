@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using Grpc.Core;
 using RaftStore.Etcd;
+using RaftStore.Server.Middleware;
 using RaftStore.Services.Leases;
 
 namespace RaftStore.Server.Api.Etcd;
@@ -12,6 +13,9 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
 
     /// <summary>The maximum number of renewals in flight on one stream.</summary>
     private const int MaxRenewals = 1000;
+
+    /// <summary>The memory overhead of a key or a lease in a response.</summary>
+    private const int ItemBytes = 32;
 
     /// <summary>The minimum TTL is 1.5 election timeouts, so that a lease does not expire during an election.</summary>
     private long MinTtl => ((settings.MinElectionTimeoutMs * 3 / 2) + 999) / 1000;
@@ -91,6 +95,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         if (request.Keys)
         {
             view.Demand(lease);
+            await ReserveAsync(call, lease.KeyBytes + ((long)lease.Keys.Count * ItemBytes));
         }
 
         return new LeaseTimeToLiveResponse
@@ -107,6 +112,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     public async Task<LeaseLeasesResponse> LeasesAsync(EtcdCall call, LeaseLeasesRequest request)
     {
         KvView view = await ReadAsync(call, new ReadConstraints(IsStale: node.Status.IsLeaderless));
+        await ReserveAsync(call, (long)view.Table<LeasesView>().LeaseCount * ItemBytes);
         AccountPermissions permissions = view.Table<AuthView>().PermissionsOf(call.Service.Caller.Account);
         if (!permissions.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.MayBeReadBy(permissions)))
         {
@@ -131,6 +137,20 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         return outcome.Problem is { } refused && refused.Type != ProblemType.LeaseNotFound && refused.Type != ProblemType.Forbidden
             ? throw EtcdErrors.Of(refused)
             : new LeaseKeepAliveResponse { Header = header, Id = id, Ttl = (outcome.Result.Lease?.TtlMs ?? 0) / 1000 };
+    }
+
+    /// <summary>Before a long list is copied: waits for its memory, and for a turn among the long reads.</summary>
+    private async Task ReserveAsync(EtcdCall call, long bytes)
+    {
+        if (bytes > MessageMemoryLimiter.FreeBytes && call.Http is { } http)
+        {
+            if (await store.Responses.HoldAsync(http, bytes) is { } refused)
+            {
+                throw EtcdErrors.OfMemory(refused);
+            }
+
+            await http.NextTimeSlice();
+        }
     }
 
     private async Task<KvView> ReadAsync(EtcdCall call, ReadConstraints constraints = default)

@@ -9,6 +9,9 @@ namespace RaftStore.Server.Api.Http.Leases;
 /// <summary><c>/v1/leases</c>: grants, shows, renews and revokes leases.</summary>
 internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyReader bodies, CommonHeaders common)
 {
+    /// <summary>About the length of a lease in a list.</summary>
+    private const int LeaseJsonBytes = 64;
+
     private const string Prefix = "/v1/leases/";
 
     public void Map(IEndpointRouteBuilder app)
@@ -142,6 +145,10 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         if (wantsKeys)
         {
             view.Demand(lease);
+            if (Hold(context, lease.Keys.Take(LimitOf(request)).Select(key => key.Length), lease.KeyBytes) is { } overloaded)
+            {
+                return overloaded;
+            }
         }
 
         PipeWriter writer = Begin(context.Response, view);
@@ -163,21 +170,32 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
             return refused;
         }
 
-        if (context.CheckSendBuffer() is { } overloaded)
+        KvView view = read.View!;
+        LeasesView table = view.Table<LeasesView>();
+        if (Hold(context, table.All.Take(LimitOf(request)).Select(_ => LeaseJsonBytes), table.MemoryBytes) is { } overloaded)
         {
             return overloaded;
         }
 
-        KvView view = read.View!;
         PipeWriter writer = Begin(context.Response, view);
         writer.Write("{\"leases\":"u8);
-        await WriteLimitedAsync(context.Response, view.Table<LeasesView>().All, LimitOf(request), lease =>
+        await WriteLimitedAsync(context.Response, table.All, LimitOf(request), lease =>
         {
             WriteLease(writer, view, lease);
             writer.Write("}"u8);
         });
         writer.Write("}"u8);
         return null;
+    }
+
+    /// <summary>Charges the memory that a long response keeps alive: a slow client's leases stay in memory even after they have ended.</summary>
+    /// <param name="itemBytes">The size of each item of the response.</param>
+    /// <returns>Null, or the error to respond with.</returns>
+    private Problem? Hold(HttpContext context, IEnumerable<int> itemBytes, long keptBytes)
+    {
+        long responseBytes = 0;
+        bool isLong = itemBytes.Any(bytes => (responseBytes += bytes) > ResponseMemoryLimiter.ChunkBytes);
+        return isLong ? context.CheckSendBuffer() ?? store.Responses.HoldOrRefuse(context, Math.Min(keptBytes, store.Responses.MaxPermitBytes)) : null;
     }
 
     private PipeWriter Begin(HttpResponse response, KvView view)
