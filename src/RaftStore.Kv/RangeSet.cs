@@ -24,6 +24,9 @@ internal sealed class RangeSet
         _parts = [.. parts];
     }
 
+    /// <summary>The number of ranges, after merging.</summary>
+    internal int Count => _parts.Length;
+
     /// <summary>The smallest possible key is <c>0x00</c>, so a range that starts at <c>0x00</c> equals a range with no lower bound.</summary>
     private static KeyRange FromFirstKey(KeyRange range) => range.Start.Span is [0] ? range with { Start = default } : range;
 

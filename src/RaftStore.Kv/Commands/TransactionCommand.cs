@@ -8,6 +8,7 @@ namespace RaftStore.Kv.Commands;
 /// <summary>Executes a <see cref="KvTransaction"/>.</summary>
 internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 {
+    private const int RangesPerStep = 16;
     private const int MaxBorrowedBytes = 64 << 10;
 
     private readonly TransactionPlan _plan;
@@ -30,7 +31,8 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
         return error;
     }
 
-    bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => _plan.IsAllowed(permissions, state);
+    // The leases are checked later, in steps.
+    bool ICommand<TransactionCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => _plan.IsAllowed(permissions);
 
     KvResult ICommand<TransactionCommand>.Apply(ApplyContext entry)
     {
@@ -58,6 +60,21 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
     private static IEnumerator CheckAndExecute(TransactionPlan plan, ApplyContext entry)
     {
         KvState state = entry.State;
+        foreach (long lease in entry.Permissions.IsUnrestricted ? [] : plan.Leases)
+        {
+            if (!state.MayControlLease(lease, entry.Permissions))
+            {
+                entry.Result = entry.Unchanged(KvStatus.Forbidden);
+                yield break;
+            }
+
+            // The check may have searched the lease's keys once for each of the caller's ranges.
+            for (int ranges = entry.Permissions.Writable.Count; ranges > 0; ranges -= RangesPerStep)
+            {
+                yield return null;
+            }
+        }
+
         TransactionCost cost = new(state.Versions, ChangeId.Latest, state.Limits, new RevisionBounds(state.CompactedRevision, state.Revision), state);
         TransactionBranch chosen = new(plan);
         foreach (object? pause in cost.Check(plan, chosen))

@@ -1,6 +1,5 @@
 using System.Globalization;
 using RaftStore.Kv.Auth;
-using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
@@ -19,10 +18,14 @@ internal sealed record TransactionPlan(KvCompare[] Compares, PlannedOperation[] 
     internal bool MayGrow => HasOperation(operation => operation.Nested?.MayGrow ?? KvCommand.MayGrow(operation.Command.Span));
 
     /// <summary>Whether the caller has the permissions for every comparison and operation, in both branches.</summary>
-    internal bool IsAllowed(AccountPermissions permissions, KvState? state) =>
+    internal bool IsAllowed(AccountPermissions permissions) =>
         Compares.All(compare => compare.Range is { } range ? permissions.MayRead(range) : permissions.MayRead(compare.Key.Span))
-        && Operations.All(operation => operation.Nested?.IsAllowed(permissions, state)
-            ?? CommandRegistry.Find(operation.Command.Span)!.IsAllowed(operation.Command.Span, permissions, state));
+        && Operations.All(operation => operation.Nested?.IsAllowed(permissions)
+            ?? CommandRegistry.Find(operation.Command.Span)!.IsAllowed(operation.Command.Span, permissions, state: null));
+
+    /// <summary>The existing leases that the puts of all branches name.</summary>
+    internal IEnumerable<long> Leases => Operations.SelectMany(operation => operation.Nested?.Leases
+        ?? (CommandLayout.TryRead(operation.Command.Span, out PutCommand put) && put.Lease.Kind == LeaseBindingKind.Existing ? [put.Lease.Number] : []));
 
     /// <summary>The number of comparisons and operations in all branches.</summary>
     internal int Total => Compares.Length + Operations.Sum(operation => 1 + (operation.Nested?.Total ?? 0));

@@ -119,7 +119,7 @@ public sealed class KvReader : IDisposable
     public KvResult Read(KvTransaction transaction)
     {
         string? error = TransactionPlan.Read(transaction.Encode(), out TransactionPlan plan);
-        View.Demand(error is not null || View.Permissions.IsUnrestricted || plan.IsAllowed(View.Permissions, state: null));
+        View.Demand(error is not null || View.Permissions.IsUnrestricted || plan.IsAllowed(View.Permissions));
         return error is null && !plan.MayWrite
             ? ReadOnlyTransaction.Read(plan, Store, View)
             : throw new ArgumentException(error ?? "The transaction may write.", nameof(transaction));

@@ -226,6 +226,29 @@ public sealed class AccessTests
         Assert.Equal(KvStatus.Forbidden, As(Writer, PutCommand.Encode("a/1"u8, [], lease: lease)).Status);
     }
 
+    // Defect: all leases of a transaction were checked at once, on the event loop.
+    [Fact]
+    public void Transaction_WithManyLeases_ChecksOneInEachStepAndInEveryBranch()
+    {
+        const int Leases = 20;
+        KvOperations puts = new();
+        for (int lease = 1; lease <= Leases; lease++)
+        {
+            As(Root, new GrantLeaseCommand(lease, 60_000).Encode());
+            puts.Put(new PutCommand(Bytes.Numbered("a/", lease), [], lease: LeaseBinding.Of(lease)));
+        }
+
+        As(Root, PutCommand.Encode("b/2"u8, [], lease: LeaseBinding.Of(Leases)));
+        KvOperations nested = new();
+        nested.Transact(new KvTransaction([], puts, new KvOperations()));
+
+        _store.Begin(++_index, 0, AuthorizedCommand.Encode(Writer, new KvTransaction([], new KvOperations(), nested).Encode().Span).Span);
+
+        Assert.False(_store.Continue(Leases - 1, out _));
+        Assert.True(_store.Continue(Leases, out KvResult result));
+        Assert.Equal(KvStatus.Forbidden, result.Status);
+    }
+
     private static KvOperations Reading(string key)
     {
         KvOperations operations = new();
