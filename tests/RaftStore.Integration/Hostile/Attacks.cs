@@ -25,6 +25,7 @@ internal static class Attacks
         ("unread-responses", client => client.RepeatAsync(200, 8, index => LeaveUnreadAsync(client, index))),
         ("small-puts", client => client.RepeatAsync(Endless, 128, index => PutAsync(client, $"{Prefix}flood/{index % 5000}", Mebibyte.AsMemory(0, 100)))),
         ("costly-transactions", client => client.RepeatAsync(Endless, 8, index => client.Api.CallAsync(EtcdMethods.Txn, CostlyTransaction(index)))),
+        ("overlapping-watches", OverlapWatchesAsync),
         ("logins", client => client.RepeatAsync(Endless, 16, index => client.Api.LoginAsync("logins", index % 50 == 49 ? $"{index}" : AccountClient.Password))),
         ("vanishing", VanishAsync),
     ];
@@ -38,11 +39,16 @@ internal static class Attacks
         AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = client.Hold(client.Api.Open(EtcdMethods.Watch));
         for (int index = 0; index < watches; index++)
         {
-            await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes($"{prefix}{index}"), PrevKv = true } });
-            if (!await call.ResponseStream.MoveNext(client.Over) || call.ResponseStream.Current.Canceled)
-            {
-                throw new RpcException(new Status(StatusCode.ResourceExhausted, "The watch was refused."));
-            }
+            await CreateAsync(client, call, new() { Key = Bytes($"{prefix}{index}"), PrevKv = true });
+        }
+    }
+
+    private static async Task CreateAsync(HostileClient client, AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call, WatchCreateRequest request)
+    {
+        await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request });
+        if (!await call.ResponseStream.MoveNext(client.Over) || call.ResponseStream.Current.Canceled)
+        {
+            throw new RpcException(new Status(StatusCode.ResourceExhausted, "The watch was refused."));
         }
     }
 
@@ -56,6 +62,20 @@ internal static class Attacks
         {
             await client.Api.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes(Large), RangeEnd = Bytes(Operations.EndOf(Large)) });
             await PutAsync(client, $"{Large}{index % Keys}", Mebibyte);
+        });
+    }
+
+    /// <summary>Covers the keys of the small puts with 2,000 different ranges. A filter drops the events, so the client has nothing to read.</summary>
+    private static async Task OverlapWatchesAsync(HostileClient client)
+    {
+        await client.RepeatAsync(4, 1, async stream =>
+        {
+            AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = client.Hold(client.Api.Open(EtcdMethods.Watch));
+            for (int index = 0; index < 500; index++)
+            {
+                ReadOnlyMemory<byte> end = Bytes($"{Prefix}g{stream}/{index}");
+                await CreateAsync(client, call, new() { Key = Bytes($"{Prefix}flood/"), RangeEnd = end, Filters = [FilterType.Noput] });
+            }
         });
     }
 
