@@ -66,17 +66,12 @@ internal static class Attacks
     }
 
     /// <summary>Covers the keys of the small puts with 2,000 different ranges. A filter drops the events, so the client has nothing to read.</summary>
-    private static async Task OverlapWatchesAsync(HostileClient client)
+    private static Task OverlapWatchesAsync(HostileClient client)
     {
-        await client.RepeatAsync(4, 1, async stream =>
-        {
-            AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = client.Hold(client.Api.Open(EtcdMethods.Watch));
-            for (int index = 0; index < 500; index++)
-            {
-                ReadOnlyMemory<byte> end = Bytes($"{Prefix}g{stream}/{index}");
-                await CreateAsync(client, call, new() { Key = Bytes($"{Prefix}flood/"), RangeEnd = end, Filters = [FilterType.Noput] });
-            }
-        });
+        AsyncDuplexStreamingCall<WatchRequest, WatchResponse>[] calls =
+            [.. Enumerable.Range(0, 50).Select(_ => client.Hold(client.Api.Open(EtcdMethods.Watch)))];
+        return client.RepeatAsync(2000, calls.Length, index => CreateAsync(client, calls[index % calls.Length],
+            new() { Key = Bytes($"{Prefix}flood/"), RangeEnd = Bytes($"{Prefix}g{index}"), Filters = [FilterType.Noput] }));
     }
 
     /// <summary>Sends half of a value at once, and then just enough to keep the connection.</summary>
@@ -87,10 +82,17 @@ internal static class Attacks
         await stream.WriteAsync(Encoding.ASCII.GetBytes($"PUT /v1/kv/{Prefix}slow HTTP/1.1\r\nHost: localhost\r\n"
             + $"Authorization: Bearer {client.Account.Token}\r\nContent-Length: {Mebibyte.Length}\r\n\r\n"), client.Over);
         await stream.WriteAsync(Mebibyte.AsMemory(0, Mebibyte.Length / 2), client.Over);
-        for (int step = 0; step < 10; step++)
+        try
         {
-            await Eventually.PassAsync(TimeSpan.FromSeconds(1));
-            await stream.WriteAsync(Mebibyte.AsMemory(0, StepBytes), client.Over);
+            for (int step = 0; step < 10; step++)
+            {
+                await Eventually.PassAsync(TimeSpan.FromSeconds(1));
+                await stream.WriteAsync(Mebibyte.AsMemory(0, StepBytes), client.Over);
+            }
+        }
+        catch (IOException)
+        {
+            // The node has dropped this client, as it should.
         }
     }
 

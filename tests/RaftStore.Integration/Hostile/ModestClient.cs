@@ -18,7 +18,7 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
     /// <summary>Three times the nodes' request timeout. A node that has not responded by then hangs.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(15);
 
-    private readonly ConcurrentQueue<TimeSpan> _latencies = [];
+    private readonly ConcurrentQueue<(TimeSpan Time, string What)> _latencies = [];
     private long _fencingToken;
     private string? _lease;
 
@@ -36,9 +36,10 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
 
     public override string ToString()
     {
-        TimeSpan[] sorted = [.. _latencies.Append(TimeSpan.Zero).Order()];
-        return $"{sorted.Length - 1} steps, {Errors.Count} errors, median {sorted[sorted.Length / 2].TotalMilliseconds:F0} ms, "
-            + $"slowest {sorted[^1].TotalMilliseconds:F0} ms";
+        (TimeSpan Time, string What)[] sorted = [.. _latencies.Append((TimeSpan.Zero, "none")).Order()];
+        IEnumerable<string> slowest = sorted.Skip(1).Reverse().DistinctBy(step => step.What).Select(step => $"{step.What} {step.Time.TotalMilliseconds:F0} ms");
+        return $"{sorted.Length - 1} steps, {Errors.Count} errors, median {sorted[sorted.Length / 2].Time.TotalMilliseconds:F0} ms, "
+            + $"slowest: {string.Join(", ", slowest)}";
     }
 
     private async Task UseAsync(int node, CancellationToken over)
@@ -107,7 +108,7 @@ internal sealed class ModestClient(ConfinedCluster cluster, string token, Stopwa
     {
         TimeSpan start = clock.Elapsed;
         Exception? failure = await Record.ExceptionAsync(() => step().WaitAsync(Patience));
-        _latencies.Enqueue(clock.Elapsed - start);
+        _latencies.Enqueue((clock.Elapsed - start, what));
         if (failure is not null)
         {
             Errors.Enqueue($"{start.TotalSeconds:F0} s: {what} on {cluster.Cluster.Nodes[node].Name} failed after {(clock.Elapsed - start).TotalSeconds:F1} s: "
