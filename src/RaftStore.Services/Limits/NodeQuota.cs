@@ -35,7 +35,8 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
         }
 
         // Tenants cannot compact, so their history must not stop the cluster. Without tenants, history fills the quota as in etcd, whose runbooks expect that.
-        if (view.Table<QuotasView>().All.Count > 0 && view.LiveBytes + moreBytes <= settings.QuotaBytes)
+        bool hasTenants = view.Table<QuotasView>().All.Count > 0;
+        if (hasTenants && view.LiveBytes + moreBytes <= settings.QuotaBytes)
         {
             if (!view.HasBacklog)
             {
@@ -51,7 +52,7 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
         }
 
         // A single oversized value must not make the whole cluster read-only.
-        if (!new QuotaUsage(view.UsedBytes, settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
+        if (!new QuotaUsage(hasTenants ? view.LiveBytes : view.UsedBytes, settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
         {
             return true;
         }
