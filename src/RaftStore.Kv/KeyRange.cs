@@ -53,7 +53,11 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     internal bool IsOneKey => End is { Span: [.. var head, 0] } && head.SequenceEqual(Start.Span);
 
     /// <summary>True if the key is in the range.</summary>
-    public bool Contains(ReadOnlySpan<byte> key) => key.SequenceCompareTo(Start.Span) >= 0 && (End is not { } end || key.SequenceCompareTo(end.Span) < 0);
+    public bool Contains(ReadOnlySpan<byte> key)
+    {
+        LockMeter.CountCheck();
+        return key.SequenceCompareTo(Start.Span) >= 0 && (End is not { } end || key.SequenceCompareTo(end.Span) < 0);
+    }
 
     /// <summary>True if every key of the other range is in this one.</summary>
     public bool Contains(KeyRange other) => other.IsEmpty || (other.Start.Span.SequenceCompareTo(Start.Span) >= 0

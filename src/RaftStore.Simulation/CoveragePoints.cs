@@ -120,6 +120,7 @@ public static class CoveragePoints
         "connection replaced",
         "connection stalled behind a large frame",
         "leader whose entries reached no majority gave way",
+        "history gave way to small disks",
         "fence refused a write",
         "late repetition refused by its session",
         "forwarded write missing from the log and retried",
@@ -196,6 +197,7 @@ public static class CoveragePoints
 
     private static readonly string[] OfServices =
     [
+        "all machines with services stopped at once",
         "costly request refused",
         "deleted values read after their compaction",
         "lease lived as long as its response said",

@@ -132,11 +132,11 @@ internal sealed class SimulationRun : SimulatedWorld
         RunUntilConverged();
         _workload.CheckHistory();
         CheckConverged();
+        ConvergedCluster converged = new(this, _invariants, RunUntil);
         if (_services is null)
         {
-            ConvergedCluster converged = new(this, _invariants, RunUntil);
             _slowLeader.CheckPolicy(converged);
-            _largeFrames.Check(converged);
+            new LastingFault(this, _largeFrames).Check(converged);
             new SmallMemoryFault(this, _membership).Check(converged);
             new CrashingLeaderFault(this).Check(converged);
         }
@@ -144,13 +144,14 @@ internal sealed class SimulationRun : SimulatedWorld
         {
             // The servers finish the requests of the clients that have left.
             RunFor(IdleMs);
+            _services.CheckIdle();
+            new OutageFault(this, _membership).Inject(converged);
         }
 
         RunUntilConverged();
         CheckConverged();
         _invariants.Model.CheckResponses();
         _history?.CatchUp(Present[0]);
-        _services?.CheckIdle();
         _invariants.CheckDisks();
         CoverFrames(Network.Counts);
         CoverCounters();
@@ -181,7 +182,14 @@ internal sealed class SimulationRun : SimulatedWorld
 
     public override void OnRecovered(NodeId id, RecoveredNode recovered) => _invariants.Recovered(id, recovered);
 
-    public override void OnStarted(SimulatedMachine machine) => _invariants.Started(machine);
+    public override void OnStarted(SimulatedMachine machine)
+    {
+        _invariants.Started(machine);
+        if (machine.Host is { } host)
+        {
+            host.Start(() => HostInvariants.ReadStaleAsync(host));
+        }
+    }
 
     public override void OnEnded(SimulatedMachine machine)
     {

@@ -24,6 +24,7 @@ internal sealed class StoreLock
         }
 
         _lock.EnterReadLock();
+        LockMeter.BeginHold();
         return new LockScope(_lock, isWriter: false);
     }
 
@@ -37,6 +38,7 @@ internal sealed class StoreLock
         }
 
         _lock.EnterWriteLock();
+        LockMeter.BeginHold();
         return new LockScope(_lock, isWriter: true);
     }
 
@@ -45,13 +47,19 @@ internal sealed class StoreLock
     {
         public void Dispose()
         {
+            if (held is null)
+            {
+                return;
+            }
+
+            LockMeter.EndHold();
             if (isWriter)
             {
-                held!.ExitWriteLock();
+                held.ExitWriteLock();
             }
             else
             {
-                held?.ExitReadLock();
+                held.ExitReadLock();
             }
         }
     }

@@ -41,22 +41,26 @@ internal sealed class ConvergedCluster(SimulatedWorld world, ClusterInvariants i
 
     public void Wait(long ms) => Within(ms, () => false);
 
-    /// <summary>Puts a new key through a machine, once.</summary>
+    /// <summary>Puts a key through a machine, once.</summary>
     /// <returns>True if the key was stored.</returns>
-    public bool TryPut(SimulatedMachine machine, int valueBytes)
+    public bool TryPut(SimulatedMachine machine, string key, byte[] value)
     {
-        byte[] put = PutCommand.Encode(Encoding.ASCII.GetBytes(FormattableString.Invariant($"late{_keys++}")), new byte[valueBytes]);
+        byte[] put = PutCommand.Encode(Encoding.ASCII.GetBytes(key), value);
         return machine.Replica is { } replica
             && Finish(machine, replica.WriteAsync(put, machine.NowMs + TimeoutMs)) is { Certainty: WriteCertainty.Applied, Result.Status: KvStatus.Done };
     }
 
     /// <summary>Puts a new key through a machine, and retries for at most the given milliseconds.</summary>
     /// <returns>True if a key was stored.</returns>
-    public bool PutsWithin(long ms, SimulatedMachine machine, int valueBytes)
+    public bool PutsWithin(long ms, SimulatedMachine machine, int valueBytes) =>
+        Retry(ms, () => TryPut(machine, FormattableString.Invariant($"late{_keys++}"), new byte[valueBytes]));
+
+    /// <summary>Repeats an attempt until it succeeds, for at most the given milliseconds.</summary>
+    public bool Retry(long ms, Func<bool> attempt)
     {
         for (long endMs = world.Events.NowMs + ms; world.Events.NowMs < endMs; Wait(RetryMs))
         {
-            if (TryPut(machine, valueBytes))
+            if (attempt())
             {
                 return true;
             }

@@ -1,6 +1,5 @@
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
@@ -8,13 +7,6 @@ namespace RaftStore.Simulation.Faults;
 internal sealed class LargeFrameFault(SimulatedWorld world)
 {
     private const int MaxFrameBytes = 1450;
-    private const int LargeBytes = 4000;
-
-    /// <summary>The time limit for a commit: the stall timeout, an election, and a margin for slow clocks.</summary>
-    private const long MaxRecoveryMs = 15_000;
-
-    /// <summary>Every node must know of a stall after this time.</summary>
-    private const long MaxNoticeMs = 10_000;
 
     private readonly RandomStream _random = new(world.Seed, "large frames");
 
@@ -37,34 +29,8 @@ internal sealed class LargeFrameFault(SimulatedWorld world)
         }
     }
 
-    /// <summary>Limits the leader's links, and gives it a large entry. If the other voters have a majority, they must commit again. In any case, a node that
-    /// reports ready must be able to commit.</summary>
-    public void Check(ConvergedCluster cluster)
-    {
-        if (!IsOn || cluster.HasDamage || cluster.Leader is not { } leader)
-        {
-            return;
-        }
-
-        Limit(leader);
-        cluster.TryPut(leader, LargeBytes);
-        if (cluster.HasSpareVoter)
-        {
-            SimAssert.That(cluster.PutsWithin(MaxRecoveryMs, cluster.Voters.First(voter => voter != leader), LargeBytes),
-                $"the links of {leader.Id} drop large frames, and the other voters commit nothing although they have a majority");
-            world.Coverage.Hit("leader whose entries reached no majority gave way", leader.Replica?.Core.StepDownReason == StepDownReason.Stalled ? 1 : 0);
-        }
-
-        cluster.Wait(MaxNoticeMs);
-        foreach (SimulatedMachine machine in world.Present)
-        {
-            SimAssert.That(!cluster.IsReady(machine) || cluster.PutsWithin(MaxRecoveryMs, machine, 1), $"{machine.Id} reports ready, but cannot commit");
-        }
-
-        world.Network.Heal();
-    }
-
-    private void Limit(SimulatedMachine machine)
+    /// <summary>Limits a machine's links until the network is repaired.</summary>
+    public void Limit(SimulatedMachine machine)
     {
         bool isBothWays = _random.OneIn(2);
         foreach (SimulatedMachine other in world.Present.Where(other => other != machine))

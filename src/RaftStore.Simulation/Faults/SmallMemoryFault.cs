@@ -51,7 +51,8 @@ internal sealed class SmallMemoryFault(SimulatedWorld world, MembershipWorkload 
         }
     }
 
-    private static void Restart(SimulatedMachine machine, long quotaBytes)
+    /// <summary>Restarts a machine with memory for another quota.</summary>
+    public static void Restart(SimulatedMachine machine, long quotaBytes)
     {
         machine.MemoryQuotaBytes = quotaBytes;
         machine.Kill($"it gets memory for {quotaBytes} bytes");

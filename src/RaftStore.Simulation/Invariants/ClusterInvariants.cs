@@ -127,7 +127,7 @@ internal sealed class ClusterInvariants
             ? before with { Role = core.Role, Term = core.Term, Commit = core.CommitIndex }
             : new(core.Role, core.Term, core.CommitIndex, core.AppliedIndex, view.AppliedIndex, view.Revision, view.CompactedRevision);
         NoteSnapshots(machine);
-        ResourceLimitInvariants.Check(machine);
+        ResourceLimitInvariants.Check(machine, _world.Profile);
         _progress.AfterIteration(machine);
         if (core.IsInContactWithLeader && core.Leader.IsNone)
         {

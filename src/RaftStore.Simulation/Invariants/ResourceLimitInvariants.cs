@@ -20,12 +20,15 @@ internal static class ResourceLimitInvariants
     private static readonly long MaxLogBytes = (SimulatedMachine.Wal.MaxRecycledSegments + 2) * SimulatedMachine.Wal.SegmentBytes;
 
     /// <summary>Called after an iteration of a machine's event loop.</summary>
-    public static void Check(SimulatedMachine machine)
+    public static void Check(SimulatedMachine machine, FaultProfile profile)
     {
         Replica replica = machine.Replica!;
         CheckCore(machine.Id, replica.Core);
         CheckInput(machine.Id, replica.InputQueueStats, replica.EventLoopStats, replica.Options);
-        CheckLoop(machine.Id, replica.EventLoopStats, machine.Host?.Budget.UnappliedBytes ?? MaxLogBytes);
+
+        // After a long pause, a follower gets the leader's whole window at once.
+        long windowBytes = profile.HasLastingFaults ? replica.Core.Options.MaxInflightBytes : 0;
+        CheckLoop(machine.Id, replica.EventLoopStats, machine.Host?.Budget.UnappliedBytes ?? (MaxLogBytes + windowBytes));
         Check(machine.Id, "waiting snapshot chunks", replica.SnapshotWorker.WaitingChunks, SnapshotWorker.MaxChunks);
         foreach (Progress follower in replica.Core.Followers)
         {

@@ -29,7 +29,7 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
     private StartedNode? _started;
 
     public SimulatedHost(SimulatedWorld world, SimulatedMachine machine)
-        : this(world, machine, DrawSettings(new RandomStream(world.Seed, $"settings of {machine.Name}")), new MachineClock(machine))
+        : this(world, machine, DrawSettings(world, machine), new MachineClock(machine))
     {
     }
 
@@ -126,9 +126,10 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
     }
 
     // The machines have little memory, and unequal amounts.
-    private static ServerSettings DrawSettings(RandomStream random) => new()
+    private static ServerSettings DrawSettings(SimulatedWorld world, SimulatedMachine machine) => new()
     {
-        MaxMemoryBytes = random.Between(128, 160) << 20,
+        MaxMemoryBytes = new RandomStream(world.Seed, $"settings of {machine.Name}").Between(128, 160) << 20,
+        QuotaBytes = world.Profile.Services!.NodeQuotaBytes,
         MaxRequestCost = ServiceProfile.MaxRequestCost,
     };
 

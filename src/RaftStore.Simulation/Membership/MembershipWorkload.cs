@@ -81,6 +81,13 @@ internal sealed class MembershipWorkload
         _world.StartJoining(machine);
     }
 
+    /// <summary>Makes a machine with an empty disk join with <c>--read-replica</c>.</summary>
+    public void JoinAsReadReplica(SimulatedMachine machine)
+    {
+        _readReplicas.Add(machine.Name);
+        Join(machine, autoPromote: true, NodeId.None);
+    }
+
     /// <summary>The endpoint for a machine's join requests. A machine that has found the cluster by discovery replaces nobody, and is promoted.</summary>
     public SimulatedJoinEndpoint EndpointFor(SimulatedMachine machine)
         => _joiners.GetValueOrDefault(machine) ?? (_joiners[machine] = new SimulatedJoinEndpoint(_world, this, _invariants, autoPromote: true, NodeId.None));
@@ -141,9 +148,7 @@ internal sealed class MembershipWorkload
 
         if (_world.DrawRunning(random) is not null)
         {
-            SimulatedMachine machine = _world.AddMachine();
-            _readReplicas.Add(machine.Name);
-            Join(machine, autoPromote: true, NodeId.None);
+            JoinAsReadReplica(_world.AddMachine());
         }
         else
         {

@@ -1,5 +1,6 @@
 using RaftStore.Etcd;
 using RaftStore.Kv.Commands;
+using RaftStore.Node.Runtime;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
@@ -28,7 +29,10 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
 
     public ServiceClient Client { get; } = new(context, FormattableString.Invariant($"tenant{number}"), address: 10 + number) { Connections = 8 };
 
-    public string Prefix { get; } = FormattableString.Invariant($"t{number}/");
+    /// <summary>The prefixes of the tenant's role. Most of its keys are under the first, and only that has a quota.</summary>
+    public string[] Prefixes { get; } = [.. "tuv".Select(letter => FormattableString.Invariant($"{letter}{number}/"))];
+
+    public string Prefix => Prefixes[0];
 
     private KeyRange Keys => KeyRange.Prefix(Bytes(Prefix));
 
@@ -37,7 +41,7 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
     public void Start()
     {
         // Each run leaves out some actions, so that the others go further (swarm testing).
-        Func<Task>[] all = [FillAsync, FloodAsync, FloodAsync, TransactAsync, WatchAsync, WatchAsync, RenewAsync, DrainAsync, TrespassAsync];
+        Func<Task>[] all = [FillAsync, FloodAsync, FloodAsync, TransactAsync, WatchAsync, WatchAsync, RenewAsync, DrainAsync, TrespassAsync, TryLimitsAsync];
         Func<Task>[] actions = [FloodAsync, .. all.Where(_ => !_random.OneIn(3))];
         for (int i = 0; i < Workers; i++)
         {
@@ -53,7 +57,7 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
 
     private static byte[] Bytes(string text) => Encoding.ASCII.GetBytes(text);
 
-    private string KeyOf(int key) => FormattableString.Invariant($"{Prefix}{key:D4}");
+    private string KeyOf(int key, int prefix = 0) => FormattableString.Invariant($"{Prefixes[prefix]}{key:D4}");
 
     /// <summary>A number from 1 to the maximum. Each order of magnitude is about equally likely, and so is the maximum.</summary>
     private int DrawSize(int most) => _random.OneIn(3) ? most : (int)_random.Between(1, Math.Max(1, most >> _random.Below(1 + int.Log2(most))));
@@ -74,12 +78,15 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
 
     private async Task FillAsync()
     {
+        int prefixes = 1 + _random.Below(Prefixes.Length);
+        LeaseBinding lease = _random.OneIn(2) && (await Client.WriteAsync(new GrantLeaseCommand(0, _random.Between(1_000, 20_000)))).Result.Lease is { } granted
+            ? LeaseBinding.Of(granted.Id) : LeaseBinding.None;
         for (int key = HotKeys; key < MaxKeys && MayGoOn;)
         {
             KvOperations puts = new();
             for (int i = 0; i < 100; i++)
             {
-                puts.Put(new PutCommand(Bytes(KeyOf(key++)), "small"u8));
+                puts.Put(new PutCommand(Bytes(KeyOf(key++, prefix: _random.OneIn(50) ? _random.Below(prefixes) : 0)), "small"u8, lease: lease));
             }
 
             _requestsLeft -= 10;
@@ -102,6 +109,22 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
                 await Client.WriteAsync((host, call) => host.Store.WriteAsync(call, new DeleteCommand(Bytes(key))));
             }
         });
+    }
+
+    /// <summary>Puts a key and a value that are each small, at their limit or just above it. Any exception in the node fails the run.</summary>
+    private async Task TryLimitsAsync()
+    {
+        (int keyBytes, int valueBytes) = (DrawAround(HardLimits.MaxKeyBytes), DrawAround(HardLimits.MaxValueBytes));
+
+        // The simulated log is too small for a long value that the node would accept.
+        if (valueBytes != HardLimits.MaxValueBytes || keyBytes + valueBytes > Replica.MaxCommandBytes)
+        {
+            (_, Problem? problem) = await Client.PutAsync(Prefix.PadRight(keyBytes, 'k'), new byte[valueBytes]);
+            SimAssert.That(problem is not null || (keyBytes <= HardLimits.MaxKeyBytes && valueBytes <= HardLimits.MaxValueBytes),
+                $"a key of {keyBytes} bytes with a value of {valueBytes} is stored");
+        }
+
+        int DrawAround(int limit) => _random.OneIn(3) ? 0 : limit + _random.Below(2);
     }
 
     private Task TransactAsync() => RepeatAsync(mostRequests: 8, async () =>

@@ -46,6 +46,7 @@ internal sealed class ServiceWorkload
     /// <param name="runUntil">Runs the world until the condition holds.</param>
     public void Start(Action<Func<bool>> runUntil)
     {
+        LockMeter.Restart();
         World.Network.Faults = NetworkFaults.None;
         _context.Start(SetUpAsync);
         runUntil(() => _context.IsIdle || _context.NowMs > MaxSetUpMs);
@@ -74,6 +75,7 @@ internal sealed class ServiceWorkload
     /// <summary>Checks the processes. Call this method a while after the clients have finished.</summary>
     public void CheckIdle()
     {
+        HostInvariants.CheckLocks();
         foreach (SimulatedHost host in Hosts)
         {
             HostInvariants.CheckIdle(host);
@@ -95,7 +97,7 @@ internal sealed class ServiceWorkload
             await _administrator.AddUserAsync(LoginClients.User, "key");
             foreach (HostileTenant tenant in _tenants)
             {
-                await _administrator.AddUserAsync(tenant.Client.User, tenant.Prefix);
+                await _administrator.AddUserAsync(tenant.Client.User, tenant.Prefixes);
             }
 
             await _administrator.EnableAuthenticationAsync([_modest, .. _tenants.Select(tenant => tenant.Client)]);
@@ -112,6 +114,7 @@ internal sealed class ServiceWorkload
         long term = Hosts.Max(host => host.StartedReplica.Status.Term);
         for (; !_context.IsEnding; await _context.DelayAsync(CheckEveryMs))
         {
+            HostInvariants.CheckLocks();
             foreach (SimulatedHost host in Hosts)
             {
                 HostInvariants.Check(host);
