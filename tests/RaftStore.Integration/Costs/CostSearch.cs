@@ -6,9 +6,7 @@ namespace RaftStore.Integration.Costs;
 internal sealed class CostSearch(CostMeter meter, int seed, Action<string> report)
 {
     /// <summary>Most requests need no new store, so several run on each.</summary>
-    private const int RequestsPerStore = 4;
-
-    private static readonly Factor[] Parts = [Factor.Compares, Factor.Reads, Factor.Puts, Factor.Deletes, Factor.Watches];
+    private const int RequestsPerStore = 6;
 
     private readonly Random _random = new(seed);
     private readonly Dictionary<(Call, Factor, Resource), Trial> _worst = [];
@@ -16,7 +14,7 @@ internal sealed class CostSearch(CostMeter meter, int seed, Action<string> repor
     /// <summary>The worst trial of each kind, worst first. A score above 1 has been confirmed.</summary>
     public IEnumerable<Trial> Worst => _worst.Values.OrderByDescending(trial => trial.Score);
 
-    /// <summary>Draws random scenarios for the first third of the time, and mostly varies the worst ones afterwards.</summary>
+    /// <summary>Draws random scenarios for the first half of the time, and mostly varies the worst ones afterwards.</summary>
     public async Task SearchAsync(TimeSpan time)
     {
         RandomScenarios scenarios = new(_random);
@@ -25,7 +23,7 @@ internal sealed class CostSearch(CostMeter meter, int seed, Action<string> repor
         {
             // A request above its bound is not made any worse.
             Trial[] climbing = [.. Worst.Where(trial => trial.Score <= 1).DistinctBy(trial => trial.Scenario).Take(8)];
-            bool explores = clock.Elapsed < time / 3 || climbing.Length == 0 || _random.Next(3) == 0;
+            bool explores = clock.Elapsed < time / 2 || climbing.Length == 0 || _random.Next(3) == 0;
             Trial? parent = explores ? null : climbing[_random.Next(climbing.Length)];
             Scenario store = scenarios.NewStore();
             for (int step = 0; step < RequestsPerStore && parent is not { Score: > 1 }; step++)
@@ -69,7 +67,7 @@ internal sealed class CostSearch(CostMeter meter, int seed, Action<string> repor
         Trial[] trials = await meter.RunAsync(scenario);
         foreach (Resource resource in Enum.GetValues<Resource>())
         {
-            (Call, Factor, Resource) kind = (scenario.Call, Parts.MaxBy(part => scenario[part]), resource);
+            (Call, Factor, Resource) kind = (scenario.Call, Scenario.Parts.MaxBy(part => scenario[part]), resource);
             double record = _worst.GetValueOrDefault(kind)?.Score ?? 0;
             if (record > 1 || trials[(int)resource].Score <= record)
             {

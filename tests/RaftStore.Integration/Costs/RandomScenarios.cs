@@ -2,7 +2,7 @@ using System.Numerics;
 
 namespace RaftStore.Integration.Costs;
 
-/// <summary>Draws and varies valid scenarios. It treats all factors alike, and knows nothing about what is expensive.</summary>
+/// <summary>Draws and varies valid scenarios. It knows nothing about what is expensive.</summary>
 internal sealed class RandomScenarios(Random random)
 {
     private static readonly Call[] Calls = Enum.GetValues<Call>();
@@ -12,12 +12,19 @@ internal sealed class RandomScenarios(Random random)
     {
         // An empty store has nothing to multiply.
         Scenario keys = Scenario.Parse($"{Call.List} {Factor.Keys}={SizeOf(Factor.Keys)}");
-        return Draw(keys, Scenario.StoreFactors[1..]);
+        Factor[] factors = [.. Scenario.StoreFactors[1..].Where(_ => random.Next(2) == 0)];
+        return Fit(factors.Aggregate(keys, (drawn, factor) => drawn.With(factor, SizeOf(factor))), factors);
     }
 
-    /// <summary>A new request on the same store. Most are transactions, which have the most factors.</summary>
-    public Scenario NewRequest(Scenario store) =>
-        Draw(store.With(random.Next(3) > 0 ? Call.Txn : Calls[random.Next(Calls.Length)]), Scenario.RequestFactors);
+    /// <summary>A new request on the same store. Most are transactions, which have the most factors. A request has few factors, each as large as it can be:
+    /// a product shows only if all its sizes are large, and many switches hide it.</summary>
+    public Scenario NewRequest(Scenario store)
+    {
+        Scenario simplest = store.With(random.Next(4) > 0 ? Call.Txn : Calls[random.Next(Calls.Length)]);
+        Factor[] parts = [.. Scenario.Parts.Where(simplest.Allows)];
+        Factor? part = parts.Length > 0 ? parts[random.Next(parts.Length)] : null;
+        return Grow(simplest, [.. Scenario.RequestFactors.Where(factor => factor == part || random.Next(12) < (factor == Factor.RangeKeys ? 9 : 2))]);
+    }
 
     /// <summary>Changes a few factors. If one grows too large, others shrink to make room.</summary>
     /// <param name="changesStore">False to keep the store, which takes longer to build than most requests take to run.</param>
@@ -37,9 +44,22 @@ internal sealed class RandomScenarios(Random random)
         return Fit(scenario, free);
     }
 
-    private Scenario Draw(Scenario scenario, Factor[] factors) => Fit(
-        factors.Where(factor => scenario.Allows(factor) && random.Next(5) < 2).Aggregate(scenario, (drawn, factor) => drawn.With(factor, SizeOf(factor))),
-        factors);
+    /// <summary>Makes the factors as large as the scenario allows, one after another in a random order.</summary>
+    private Scenario Grow(Scenario scenario, Factor[] factors)
+    {
+        random.Shuffle(factors);
+        return factors.Where(scenario.Allows).Aggregate(scenario, (grown, factor) => Grow(grown, factor, Scenario.MaxOf(factor)));
+    }
+
+    private static Scenario Grow(Scenario scenario, Factor factor, int most)
+    {
+        while (scenario[factor] < most && scenario.With(factor, Math.Max(1, scenario[factor] * 2)) is { IsValid: true } larger)
+        {
+            scenario = larger;
+        }
+
+        return scenario;
+    }
 
     /// <summary>Halves random sizes until the scenario is valid, and then restores those that were not to blame.</summary>
     private Scenario Fit(Scenario wanted, Factor[] free)
@@ -52,15 +72,7 @@ internal sealed class RandomScenarios(Random random)
             scenario = scenario.With(halved, scenario[halved] / 2);
         }
 
-        foreach (Factor factor in free)
-        {
-            while (scenario[factor] < wanted[factor] && scenario.With(factor, Math.Max(1, scenario[factor] * 2)) is { IsValid: true } larger)
-            {
-                scenario = larger;
-            }
-        }
-
-        return scenario;
+        return free.Aggregate(scenario, (grown, factor) => Grow(grown, factor, wanted[factor]));
     }
 
     /// <summary>A power of two, more often a large one.</summary>

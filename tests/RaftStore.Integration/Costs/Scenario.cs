@@ -63,6 +63,9 @@ internal sealed class Scenario(Call call, ImmutableSortedDictionary<Factor, int>
     public static readonly Factor[] StoreFactors = [.. Enum.GetValues<Factor>().Where(factor => factor <= Factor.Permissions)];
     public static readonly Factor[] RequestFactors = [.. Enum.GetValues<Factor>().Except(StoreFactors)];
 
+    /// <summary>The factors that say how many things a request does.</summary>
+    public static readonly Factor[] Parts = [Factor.Compares, Factor.Reads, Factor.Puts, Factor.Deletes, Factor.Watches];
+
     public Call Call => call;
 
     /// <summary>The factors that are not 0.</summary>
