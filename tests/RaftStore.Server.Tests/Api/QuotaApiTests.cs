@@ -25,6 +25,24 @@ public sealed class QuotaApiTests
         Assert.DoesNotContain("NOSPACE", await OkAsync(server, "POST /v3/maintenance/alarm", "{}"), StringComparison.Ordinal);
     }
 
+    // Defect: history counted towards a nearly full store, so one long value made the whole cluster read-only.
+    [Fact]
+    public async Task Value_TooLongForTheNodesQuotaBesideMuchHistory_IsRefusedAlone()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("quota", "100000"));
+        await OkAsync(server, "PUT /v1/quotas?prefix=a/", """{"maxBytes":10000}""");
+
+        // These versions take over 90 % of the node's quota, but fit into it.
+        for (int i = 0; i < 19; i++)
+        {
+            await OkAsync(server, "PUT /v1/kv/a/1", new string('v', 5000));
+        }
+
+        await ProblemAssert.IsAsync(ProblemType.QuotaReached, await SendAsync(server, "PUT /v1/kv/a/2", new string('v', 100_000)));
+
+        await OkAsync(server, "PUT /v1/kv/b", "v");
+    }
+
     [Fact]
     public async Task Quota_Reached_RefusesWritesOfBothApisAndSaysWhy()
     {
