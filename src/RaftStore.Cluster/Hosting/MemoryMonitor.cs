@@ -62,7 +62,7 @@ internal sealed class MemoryMonitor : IDisposable
     private void Check()
     {
         long storeBytes = _replica.StoreMemoryBytes;
-        _budget.ReportStore(storeBytes);
+        _budget.ReportStore(storeBytes, _replica.View?.Limits.MaxValueBytes ?? 0);
         WarnIfTooSmall();
         CollectIfDue(storeBytes);
         _liveHeapBytes = Math.Min(_liveHeapBytes, GC.GetTotalMemory(forceFullCollection: false));

@@ -9,7 +9,9 @@ internal sealed class MemoryBudget
     /// <summary>The shares follow the store's size in steps of this fraction of the total.</summary>
     private const int StoreSteps = 128;
 
+    private readonly MemoryPool _shared = new();
     private long _storeBytes;
+    private long _maxValueBytes;
 
     /// <summary>Divides the memory of a node whose store is empty.</summary>
     public MemoryBudget(long totalBytes, TimeProvider time)
@@ -17,12 +19,12 @@ internal sealed class MemoryBudget
         (TotalBytes, Time) = (totalBytes, time);
 
         // A request is quickly sent again, and it cannot wait long for memory. So a stalled request gives way sooner than a stalled response.
-        Requests = new(time, stallTimeoutMs: 300) { ThresholdFactor = 7, KeepsReserve = true, ServesNewestFirst = true };
-        Responses = new(time);
-        SendBuffers = new(time);
+        Requests = new(time, _shared, stallTimeoutMs: 300) { ThresholdFactor = 7, KeepsReserve = true, ServesNewestFirst = true, AllowsBursts = true };
+        Responses = new(time, _shared);
+        SendBuffers = new(time, _shared) { AllowsBursts = true };
 
-        // A watch that holds changes from history may be waiting for Responses, and not for its client.
-        Watches = new(time, stallTimeoutMs: 20_000);
+        // A watch that holds changes from history may be waiting for its time slice, and not for its client.
+        Watches = new(time, _shared, stallTimeoutMs: 20_000);
         Streams = new(time) { ThresholdFactor = 7 };
         Resize();
     }
@@ -83,14 +85,15 @@ internal sealed class MemoryBudget
     /// account, or an address. One client may use seven eighths of what the others leave free, because it is often the only one.</summary>
     public MemoryLimiter Streams { get; }
 
-    private MemoryShares Shares => new(TotalBytes, Volatile.Read(ref _storeBytes));
+    private MemoryShares Shares => new(TotalBytes, Volatile.Read(ref _storeBytes), Volatile.Read(ref _maxValueBytes));
 
     /// <summary>Adjusts what clients may borrow to the store's size. Permits that are already granted stay valid. Call this from one thread only.</summary>
-    public void ReportStore(long storeBytes)
+    /// <param name="maxValueBytes">The cluster's setting <c>valueBytesMax</c>; 0 for its default.</param>
+    public void ReportStore(long storeBytes, long maxValueBytes = 0)
     {
         long stepBytes = TotalBytes / StoreSteps;
         long roundedBytes = ((storeBytes / stepBytes) + 1) * stepBytes;
-        if (Interlocked.Exchange(ref _storeBytes, roundedBytes) != roundedBytes)
+        if ((Interlocked.Exchange(ref _storeBytes, roundedBytes), Interlocked.Exchange(ref _maxValueBytes, maxValueBytes)) != (roundedBytes, maxValueBytes))
         {
             Resize();
             Resized?.Invoke();
@@ -100,10 +103,15 @@ internal sealed class MemoryBudget
     private void Resize()
     {
         MemoryShares shares = Shares;
+        lock (_shared.Gate)
+        {
+            _shared.CapacityBytes = shares.Shared;
+        }
+
         Requests.Resize(shares.Requests, shares.MaxPermit);
         Responses.Resize(shares.Responses, shares.MaxPermit);
         Watches.Resize(shares.Watches, shares.MaxPermit);
-        SendBuffers.Resize(shares.SendBuffers);
+        SendBuffers.Resize(shares.SendBuffers, shares.MaxPermit);
         Streams.Resize(shares.Streams);
     }
 }

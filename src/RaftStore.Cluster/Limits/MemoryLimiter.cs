@@ -19,16 +19,20 @@ internal interface IEvictable
 /// <summary>Enforces one of the shares of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first.
 /// Thread-safe.</summary>
 /// <remarks>
-/// <para>A client gets another permit only while it holds at most <see cref="ThresholdFactor"/> times the free bytes, so it always leaves some to the others.
-/// This is known as a dynamic threshold (Choudhury and Hahne, 1998). The same rule divides a client's share among its owners, such as connections.</para>
-/// <para>A permit is oversized if it exceeds a quarter of the capacity. Oversized permits have their own memory, which one owner uses at a time.</para>
+/// <para>A client gets another permit only while it holds at most <see cref="ThresholdFactor"/> times the free bytes, so it always leaves some to the
+/// others.</para>
+/// <para>A permit is oversized if it exceeds a quarter of the capacity. Oversized permits and bursts come from a pool that several limiters share.</para>
 /// <para>A transfer that has stalled is evicted if another owner needs its memory, unless that owner's client holds more. So a greedy client cannot get a
 /// modest one evicted.</para>
 /// </remarks>
-/// <param name="time">The clock of all timeouts.</param>
-/// <param name="stallTimeoutMs">A transfer has stalled if it was slower than <see cref="MinBytesPerMs"/> for this long.</param>
-internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000)
+internal sealed class MemoryLimiter
 {
+    /// <summary>One client may hold seven eighths of the shared pool.</summary>
+    public const int OversizedFactor = 7;
+
+    /// <summary>Bursts stop at three quarters of the shared pool, so that a client's requests leave room for their responses.</summary>
+    private const int BurstFactor = 3;
+
     /// <summary>20 kB/s, which a poor mobile link still reaches.</summary>
     private const int MinBytesPerMs = 20;
 
@@ -36,30 +40,38 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
     /// process does not cause evictions.</summary>
     private const int MaxStalledSweeps = 6;
 
-    private readonly Lock _gate = new();
-
-    /// <summary>The bytes of each owner and each client, without oversized permits.</summary>
-    private readonly Dictionary<object, long> _heldBytes = [];
-
+    private readonly TimeProvider _time;
+    private readonly int _stallTimeoutMs;
+    private readonly MemoryPool _own = new();
+    private readonly MemoryPool _shared;
     private readonly LinkedList<Permit> _transfers = [];
     private readonly LinkedList<(Permit Permit, long Bytes, TaskCompletionSource<Permit?> Granted)> _waiting = [];
+
+    /// <summary>The demand for each pool since the last sweep: the refused permit whose client holds least.</summary>
+    private readonly Dictionary<MemoryPool, Permit> _refused = [];
+
     private long _usedBytes;
-    private long _oversizedBytes;
-    private object? _oversizedOwner;
-    private bool _grantsOversized;
+    private bool _usesShared;
 
     /// <summary>The highest <see cref="MaxPermitBytes"/> so far. A caller may have checked its size before the limit fell, and must not wait forever.</summary>
     private long _ceilingBytes;
 
-    // The demand since the last sweep: the refused permit whose client holds least, and whether another owner wanted the memory for oversized permits.
-    private Permit? _refused;
-    private bool _isOversizedWanted;
-
     private ITimer? _sweeper;
     private int _sweepsLeft;
 
-    /// <summary>The memory for permits that are not oversized, in bytes.</summary>
-    public long CapacityBytes { get; private set; }
+    /// <summary>Creates a limiter without capacity. Create all limiters of a pool before using any.</summary>
+    /// <param name="time">The clock of all timeouts.</param>
+    /// <param name="shared">The pool for oversized permits and bursts, if there are any.</param>
+    /// <param name="stallTimeoutMs">A transfer has stalled if it was slower than <see cref="MinBytesPerMs"/> for this long.</param>
+    public MemoryLimiter(TimeProvider time, MemoryPool? shared = null, int stallTimeoutMs = 3000)
+    {
+        (_time, _shared, _stallTimeoutMs) = (time, shared ?? new(), stallTimeoutMs);
+        _own.Limiters.Add(this);
+        _shared.Limiters.Add(this);
+    }
+
+    /// <summary>The memory that no other limiter can take, in bytes.</summary>
+    public long CapacityBytes => _own.CapacityBytes;
 
     /// <summary>The maximum size of a permit, in bytes. Check it before asking for a permit whose size the client controls.</summary>
     public long MaxPermitBytes { get; private set; }
@@ -73,17 +85,22 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
     /// <summary>True to serve the newest waiter first. A burst of requests that never finish then does not delay the requests after it.</summary>
     public bool ServesNewestFirst { get; init; }
 
+    /// <summary>True if permits of any size may come from the shared pool when the capacity is in use. That is for callers that cannot wait long.</summary>
+    public bool AllowsBursts { get; init; }
+
     /// <summary>The total size of all granted permits, in bytes.</summary>
     public long UsedBytes => Volatile.Read(ref _usedBytes);
 
+    private Lock Gate => _shared.Gate;
+
     /// <summary>Sets the limits. Permits that are already granted stay valid.</summary>
-    /// <param name="oversizedBytes">The memory for oversized permits; 0 if there are none.</param>
-    public void Resize(long capacityBytes, long oversizedBytes = 0)
+    /// <param name="maxPermitBytes">The largest permit from the shared pool; 0 not to use that pool.</param>
+    public void Resize(long capacityBytes, long maxPermitBytes = 0)
     {
-        lock (_gate)
+        lock (Gate)
         {
-            (CapacityBytes, _grantsOversized) = (capacityBytes, oversizedBytes > 0);
-            MaxPermitBytes = _grantsOversized ? oversizedBytes : capacityBytes;
+            (_own.CapacityBytes, _usesShared) = (capacityBytes, maxPermitBytes > 0);
+            MaxPermitBytes = _usesShared ? maxPermitBytes : capacityBytes;
             _ceilingBytes = Math.Max(_ceilingBytes, MaxPermitBytes);
             GrantWaiting();
         }
@@ -101,7 +118,7 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
     public Permit AcquireAnyway(IEvictable owner, long bytes)
     {
         Permit permit = new(this, owner, transfer: null);
-        lock (_gate)
+        lock (Gate)
         {
             permit.IsOverdraft = !TryGrant(permit, bytes);
             Count(permit, bytes - permit.Bytes);
@@ -121,7 +138,7 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
         Permit permit = new(this, owner, transfer);
         LinkedListNode<(Permit Permit, long Bytes, TaskCompletionSource<Permit?> Granted)> waiter;
         TaskCompletionSource<Permit?> granted;
-        lock (_gate)
+        lock (Gate)
         {
             if (TryGrant(permit, bytes) is var isGranted && (isGranted || bytes > _ceilingBytes))
             {
@@ -132,14 +149,14 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
             waiter = ServesNewestFirst ? _waiting.AddFirst((permit, bytes, granted)) : _waiting.AddLast((permit, bytes, granted));
         }
 
-        using CancellationTokenSource deadline = new(timeout, time);
+        using CancellationTokenSource deadline = new(timeout, _time);
         using CancellationTokenRegistration timingOut = deadline.Token.Register(Leave);
         using CancellationTokenRegistration cancelling = cancellationToken.Register(Leave);
         return await granted.Task ?? (cancellationToken.IsCancellationRequested ? throw new OperationCanceledException(cancellationToken) : null);
 
         void Leave()
         {
-            lock (_gate)
+            lock (Gate)
             {
                 waiter.List?.Remove(waiter);
                 granted.TrySetResult(null);
@@ -147,41 +164,51 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
         }
     }
 
-    private long HeldBy(object ownerOrClient) => _heldBytes.GetValueOrDefault(ownerOrClient);
+    /// <summary>Makes all limiters of a pool look for stalled transfers in it.</summary>
+    private static void NoteDemand(MemoryPool pool, Permit permit)
+    {
+        foreach (MemoryLimiter limiter in pool.Limiters)
+        {
+            if (!limiter._refused.TryGetValue(pool, out Permit? other) || pool.HeldBy(permit).CompareTo(pool.HeldBy(other)) < 0)
+            {
+                limiter._refused[pool] = permit;
+            }
 
-    private (long OfClient, long OfOwner) HeldBy(Permit permit) => (HeldBy(permit.Client), HeldBy(permit.Owner));
+            // Sweeps go on for a while, so that a client that is refused and tries again later finds the stalled transfers known.
+            var interval = TimeSpan.FromMilliseconds(limiter._stallTimeoutMs / MaxStalledSweeps);
+            limiter._sweeper ??= limiter._time.CreateTimer(static state => ((MemoryLimiter)state!).Sweep(), limiter, interval, interval);
+            limiter._sweepsLeft = 2 * MaxStalledSweeps;
+        }
+    }
 
     /// <summary>Sets the size of a permit if the new size fits; otherwise notes the demand.</summary>
     private bool TryGrant(Permit permit, long bytes)
     {
-        long hadBytes = permit.Bytes;
-        bool isOversized = _grantsOversized && bytes > CapacityBytes / 4;
-        Count(permit, -hadBytes);
-        bool isOthers = _oversizedOwner?.Equals(permit.Owner) == false;
-        bool fits = isOversized ? !isOthers && _oversizedBytes + bytes <= (_oversizedBytes == 0 ? _ceilingBytes : MaxPermitBytes) : Fits(permit, bytes);
-        permit.IsOversized = fits ? isOversized : permit.IsOversized;
-        Count(permit, fits ? bytes : hadBytes);
-        if (!fits && bytes <= _ceilingBytes)
+        if (bytes > _ceilingBytes)
         {
-            _isOversizedWanted |= isOversized && isOthers;
-            _refused = !isOversized && (_refused is null || HeldBy(permit).CompareTo(HeldBy(_refused)) < 0) ? permit : _refused;
-
-            // Sweeps go on for a while, so that a client that is refused and tries again later finds the stalled transfers known.
-            var interval = TimeSpan.FromMilliseconds(stallTimeoutMs / MaxStalledSweeps);
-            _sweeper ??= time.CreateTimer(_ => Sweep(), state: null, interval, interval);
-            _sweepsLeft = 2 * MaxStalledSweeps;
+            return false;
         }
 
-        return fits;
-    }
+        long hadBytes = permit.Bytes;
+        bool isOversized = _usesShared && bytes > CapacityBytes / 4;
+        bool mayBorrow = isOversized || (_usesShared && AllowsBursts);
+        Count(permit, -hadBytes);
+        MemoryPool? pool = !isOversized && _own.Fits(permit, bytes, ThresholdFactor, KeepsReserve ? CapacityBytes / 8 : 0) ? _own
+            : mayBorrow && (_shared.UsedBytes == 0 || _shared.Fits(permit, bytes, isOversized ? OversizedFactor : BurstFactor, countsItself: true)) ? _shared
+            : null;
+        permit.Pool = pool ?? permit.Pool;
+        Count(permit, pool is null ? hadBytes : bytes);
+        if (pool is null && !isOversized)
+        {
+            NoteDemand(_own, permit);
+        }
 
-    private bool Fits(Permit permit, long bytes)
-    {
-        (long clientBytes, long ownerBytes) = HeldBy(permit);
-        long freeBytes = CapacityBytes - (_usedBytes - _oversizedBytes) - (KeepsReserve && ownerBytes > 0 ? CapacityBytes / 8 : 0);
-        long clientFreeBytes = ((freeBytes * ThresholdFactor) - clientBytes) / (ThresholdFactor + 1);
-        return (freeBytes - bytes) * ThresholdFactor >= clientBytes
-            && (ownerBytes == 0 || !permit.HasClient || (clientFreeBytes - bytes) * ThresholdFactor >= ownerBytes);
+        if (pool is null && mayBorrow)
+        {
+            NoteDemand(_shared, permit);
+        }
+
+        return pool is not null;
     }
 
     private void Count(Permit permit, long bytes)
@@ -193,17 +220,7 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
 
         permit.Bytes += bytes;
         _usedBytes += bytes;
-        if (permit.IsOversized)
-        {
-            _oversizedBytes += bytes;
-            _oversizedOwner = _oversizedBytes == 0 ? null : _oversizedOwner ?? permit.Owner;
-        }
-        else
-        {
-            Add(permit.Owner, bytes);
-            Add(permit.Client, permit.HasClient ? bytes : 0);
-        }
-
+        permit.Pool.Add(permit, bytes);
         if (permit.Bytes == 0)
         {
             permit.Node?.List?.Remove(permit.Node);
@@ -211,14 +228,6 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
         else if (permit.Transfer is not null && permit.Node?.List is null)
         {
             _transfers.AddLast(permit.Node ??= new(permit));
-        }
-
-        void Add(object holder, long added)
-        {
-            if ((_heldBytes[holder] = HeldBy(holder) + added) == 0)
-            {
-                _heldBytes.Remove(holder);
-            }
         }
     }
 
@@ -239,30 +248,31 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
 
     private void Sweep()
     {
-        lock (_gate)
+        Permit[] victims;
+        lock (Gate)
         {
             // Those who still wait renew their demand here.
             GrantWaiting();
-            Permit[] victims = [.. _transfers.Where(permit => permit.CheckStalled() && (permit.IsOverdraft || IsWanted(permit)))];
-            (_refused, _isOversizedWanted) = (null, false);
+            victims = [.. _transfers.Where(permit => permit.CheckStalled() && (permit.IsOverdraft || IsWanted(permit)))];
+            _refused.Clear();
             if (--_sweepsLeft <= 0)
             {
                 _sweeper?.Dispose();
                 _sweeper = null;
             }
-
-            // An eviction may release permits at once, even those of other victims.
-            foreach (Permit victim in victims.Where(permit => permit.Bytes > 0))
-            {
-                victim.Transfer!.Evict();
-            }
         }
 
-        bool IsWanted(Permit permit) => permit.IsOversized ? _isOversizedWanted
-            : _refused is not null && !_refused.Owner.Equals(permit.Owner) && HeldBy(permit.Client) >= HeldBy(_refused.Client);
+        // An eviction may run the rest of its request at once. That takes the connection's locks, and releases permits, even those of other victims.
+        foreach (Permit victim in victims.Where(permit => permit.Bytes > 0))
+        {
+            victim.Transfer!.Evict();
+        }
+
+        bool IsWanted(Permit permit) => _refused.TryGetValue(permit.Pool, out Permit? refused) && !refused.Owner.Equals(permit.Owner)
+            && permit.Pool.HeldBy(permit).OfClient >= permit.Pool.HeldBy(refused).OfClient;
     }
 
-    private bool HasProgressed(long bytes) => bytes >= (long)stallTimeoutMs * MinBytesPerMs;
+    private bool HasProgressed(long bytes) => bytes >= (long)_stallTimeoutMs * MinBytesPerMs;
 
     /// <summary>Reserved memory. Disposing of the permit releases it. Only the limiter may set the properties, under its lock.</summary>
     internal sealed class Permit(MemoryLimiter limiter, object owner, IEvictable? transfer) : IDisposable
@@ -281,7 +291,7 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
 
         internal IEvictable? Transfer => transfer ?? owner as IEvictable;
 
-        internal bool IsOversized { get; set; }
+        internal MemoryPool Pool { get; set; } = limiter._own;
 
         internal bool IsOverdraft { get; set; }
 
@@ -290,7 +300,7 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
         /// <summary>Grows the permit to the given size if there is capacity now. Otherwise the permit stays as it is.</summary>
         public bool TryGrowTo(long bytes)
         {
-            lock (limiter._gate)
+            lock (limiter.Gate)
             {
                 return bytes <= Bytes || limiter.TryGrant(this, bytes);
             }
@@ -299,12 +309,12 @@ internal sealed class MemoryLimiter(TimeProvider time, int stallTimeoutMs = 3000
         /// <summary>Shrinks the permit to the given size, and releases the remaining bytes.</summary>
         public void ShrinkTo(long keptBytes)
         {
-            lock (limiter._gate)
+            lock (limiter.Gate)
             {
                 if (keptBytes < Bytes)
                 {
                     limiter.Count(this, keptBytes - Bytes);
-                    limiter.GrantWaiting();
+                    Pool.Limiters.ForEach(sharing => sharing.GrantWaiting());
                 }
             }
         }

@@ -1,15 +1,21 @@
+using RaftStore.Kv;
+
 namespace RaftStore.Cluster.Limits;
 
 /// <summary>Divides a node's memory among everything that can grow. All sizes are in bytes. The table in <c>docs/capacity.md</c> is generated from
 /// <see cref="Parts"/>.</summary>
 /// <remarks>The program, the store and the log come first, and clients share the rest. Clients also borrow the memory that the store does not use yet, but
-/// not for open watches and streams. From a total of 128 MiB on, the parts never add up to more than the total.</remarks>
+/// not for open watches and streams. The parts exceed the total only if <see cref="Shared"/> would be too small for the largest value.</remarks>
 /// <param name="TotalBytes">The whole budget, <c>--max-memory</c>.</param>
 /// <param name="StoreBytes">The memory that the store uses now.</param>
-internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes)
+/// <param name="MaxValueBytes">The cluster's setting <c>valueBytesMax</c>; 0 for its default.</param>
+internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes, long MaxValueBytes = 0)
 {
     /// <summary>An upper bound on the size of a command.</summary>
     private const long CommandBytes = 20 << 20;
+
+    /// <summary>The largest value that the settings can allow fits into this twice, for its encoded copy.</summary>
+    private const long AmplePermitBytes = 2 * CommandBytes;
 
     /// <summary>The program's private memory: 21 MiB were measured on an idle node. Its code is not counted, because the kernel can drop those pages.</summary>
     private const long ProgramBytes = 32 << 20;
@@ -19,6 +25,8 @@ internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes)
 
     /// <summary>The memory of a connection with an unfinished request, without its read-ahead.</summary>
     private const long ConnectionBytes = 24 << 10;
+
+    private static readonly long DefaultValueBytes = new KvLimits().MaxValueBytes;
 
     /// <summary>The largest store quota that fits into the budget.</summary>
     public long Quota => Math.Max(TotalBytes / 4, (TotalBytes - BaseBytes) / 4 * 3);
@@ -51,10 +59,10 @@ internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes)
     public long MaxConnections => Connections / (ConnectionBytes + ReadAhead);
 
     /// <summary>The send buffers of clients that read more slowly than the node writes.</summary>
-    public long SendBuffers => Math.Max(SendBufferShare, MinBurst);
+    public long SendBuffers => Math.Min(Transfers / 48 * 6, 256 << 20);
 
     /// <summary>Long requests.</summary>
-    public long Requests => Math.Max(RequestShare, MinBurst);
+    public long Requests => Transfers / 48 * 7;
 
     /// <summary>Long responses, and new changes that watches are sending.</summary>
     public long Responses => Transfers / 48 * 8;
@@ -62,28 +70,23 @@ internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes)
     /// <summary>Changes that watches read from history.</summary>
     public long Watches => Transfers / 48 * 3;
 
-    /// <summary>The largest request, response or read from history. The largest value must fit with its encoded copy, even if <see cref="Oversized"/> is
-    /// too small for that. Otherwise a full node could not return what it stores.</summary>
-    public long MaxPermit => Math.Max(Oversized, 2 * CommandBytes);
+    /// <summary>The pool for oversized permits of all kinds, and for bursts of requests and send buffers.</summary>
+    public long Shared => Math.Max(Transfers / 2, MinPermit / MemoryLimiter.OversizedFactor * (MemoryLimiter.OversizedFactor + 1));
+
+    /// <summary>The largest request, response or read from history. It leaves some of <see cref="Shared"/> to other clients.</summary>
+    public long MaxPermit =>
+        Math.Max(Transfers / 6, Math.Clamp(Shared / (MemoryLimiter.OversizedFactor + 1) * MemoryLimiter.OversizedFactor, MinPermit, AmplePermitBytes));
 
     /// <summary>Every user of memory, with its share.</summary>
     public IReadOnlyList<(string Name, long Bytes)> Parts =>
     [
         ("program", ProgramBytes), ("store", StoreBytes), ("log", LogCache + Unapplied), ("waiting writes", Queued + (2 * FairQueue)),
-        ("streams", Streams), ("watch backlog", WatchBacklog), ("connections", Connections), ("send buffers", SendBufferShare),
-        ("requests", RequestShare), ("responses", Responses), ("history reads", Watches), ("oversized", 3 * Oversized),
+        ("streams", Streams), ("watch backlog", WatchBacklog), ("connections", Connections), ("send buffers", SendBuffers),
+        ("requests", Requests), ("responses", Responses), ("history reads", Watches), ("shared pool", Shared),
     ];
 
-    /// <summary>How far the lower bounds of requests, send buffers and oversized permits exceed their shares.</summary>
-    public long Overdraft => (3 * (MaxPermit - Oversized)) + (Requests - RequestShare) + (SendBuffers - SendBufferShare);
-
-    /// <summary>Requests and send buffers get this much even if the store is full. With less, ordinary bursts would fail, and etcd's clients do not
-    /// retry.</summary>
-    private long MinBurst => Math.Min(TotalBytes / 8, 64 << 20);
-
-    private long RequestShare => Transfers / 48 * 7;
-
-    private long SendBufferShare => Math.Min(Transfers / 48 * 6, 256 << 20);
+    /// <summary>Even a full node must return what it stores. The costliest response takes six times its value: a previous value in etcd's JSON.</summary>
+    private long MinPermit => Math.Min(Math.Max(MaxValueBytes, DefaultValueBytes) * 13 / 2, AmplePermitBytes);
 
     /// <summary>What is left for clients when the store is as large as it can get. The lower bound is for a default budget below 128 MiB.</summary>
     private long Clients => Math.Max(TotalBytes - ProgramBytes - MaxStore - LogCache - Unapplied - Queued, 16 << 20);
@@ -93,7 +96,4 @@ internal readonly record struct MemoryShares(long TotalBytes, long StoreBytes)
     private long Connections => (Clients / 32 * 8) + (Borrowed / 4);
 
     private long Transfers => (Clients / 32 * 7) + (Borrowed / 4 * 3);
-
-    /// <summary>The share of the oversized permits of one limiter. Three limiters have them.</summary>
-    private long Oversized => Transfers / 48 * 8;
 }

@@ -30,8 +30,8 @@ internal sealed class RequestMemory(MemoryLimiter requests, HttpContext context,
     public bool TryHold(long bytes) => _permit?.TryGrowTo(bytes) ?? Keep(requests.TryAcquire(ResponseMemoryLimiter.OwnerOf(context), bytes, this));
 
     /// <summary>Raises the request's memory to the given size. Only a request without memory waits, so that requests never wait for each other.</summary>
-    public async ValueTask<bool> HoldAsync(long bytes) => _permit?.TryGrowTo(bytes)
-        ?? Keep(await requests.AcquireAsync(ResponseMemoryLimiter.OwnerOf(context), bytes, this, MaxWait, context.RequestAborted));
+    public async ValueTask<bool> HoldAsync(long bytes) => bytes <= requests.MaxPermitBytes && (_permit?.TryGrowTo(bytes)
+        ?? Keep(await requests.AcquireAsync(ResponseMemoryLimiter.OwnerOf(context), bytes, this, MaxWait, context.RequestAborted)));
 
     /// <summary>Releases the memory before the request ends.</summary>
     public void Release() => _permit?.ShrinkTo(0);

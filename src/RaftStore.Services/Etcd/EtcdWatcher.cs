@@ -71,9 +71,9 @@ internal sealed class EtcdWatcher : IDisposable
 
     /// <summary>Groups changes into responses. As in etcd, revisions from before the watch was created are sent in batches of <see cref="MaxRevisions"/>. Each
     /// revision from after the watch was created is sent in its own response. A revision is split only if the client allows fragments.</summary>
-    /// <returns>Each response, with the revision for its header and its size in memory.</returns>
+    /// <returns>Each response, with the revision for its header.</returns>
     /// <param name="isEncoded">True for gRPC, where each event is encoded once and shared by all watches; false for JSON.</param>
-    public IEnumerable<(WatchResponse Response, long Revision, long Bytes)> ToResponses(IReadOnlyList<WatchMessage> messages, bool isEncoded)
+    public IEnumerable<(WatchResponse Response, long Revision)> ToResponses(IReadOnlyList<WatchMessage> messages, bool isEncoded)
     {
         List<WatchedChange> events = [];
         (long bytes, int revisions) = (0, 0);
@@ -119,13 +119,12 @@ internal sealed class EtcdWatcher : IDisposable
     private static byte[] Encode(WatchedChange change) => change.Encoded
         ??= EtcdMarshaller<WatchResponse>.Encode(new WatchResponse { Events = [ToEvent(change)] }, new((int)change.Bytes + (4 * EventOverheadBytes)));
 
-    private (WatchResponse, long, long) ToResponse(List<WatchedChange> changes, bool isEncoded, bool isFragment)
+    private (WatchResponse, long) ToResponse(List<WatchedChange> changes, bool isEncoded, bool isFragment)
     {
         WatchResponse response = isEncoded
             ? new() { WatchId = Id, Fragment = isFragment, EncodedEvents = changes.ConvertAll(Encode) }
             : new() { WatchId = Id, Fragment = isFragment, Events = changes.ConvertAll(ToEvent) };
-        long bytes = changes.Sum(change => change.Bytes + EventOverheadBytes) * (isEncoded ? 1 : 2);
-        return (response, Math.Max(_startRevision, changes[^1].Item.ModRevision), bytes);
+        return (response, Math.Max(_startRevision, changes[^1].Item.ModRevision));
     }
 
     private static Event ToEvent(WatchedChange change) => change.Item.Version == 0

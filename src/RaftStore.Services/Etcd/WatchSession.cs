@@ -1,6 +1,5 @@
 using System.Runtime.ExceptionServices;
 using Grpc.Core;
-using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Errors;
@@ -276,10 +275,10 @@ internal sealed class WatchSession(
                 long revision = watch.Stream.Revision;
                 if (messages.Count > 0)
                 {
-                    foreach ((WatchResponse response, long last, long bytes) in watch.ToResponses(messages, isEncoded: call.IsGrpc))
+                    foreach ((WatchResponse response, long last) in watch.ToResponses(messages, isEncoded: call.IsGrpc))
                     {
-                        // For new changes, the watch already holds a permit for the response.
-                        await SendAsync(response with { Header = host.HeaderAt(last) }, watch, watch.Stream.ReadsHistory ? bytes : 0);
+                        // The watch's permit covers the response. If it waited for a second one here, two watches could wait for each other.
+                        await SendAsync(response with { Header = host.HeaderAt(last) }, watch);
                     }
                 }
                 else if (watch.Stream.IsStalled)
@@ -385,15 +384,11 @@ internal sealed class WatchSession(
 
     /// <summary>Sends a response under the lock.</summary>
     /// <param name="watch">The watch that the response belongs to. If the watch has ended, nothing is sent.</param>
-    /// <param name="bytes">The size of the response in the connection's buffer. The buffer's memory is held until the client has read the response.</param>
-    private async Task SendAsync(WatchResponse response, EtcdWatcher? watch = null, long bytes = 0)
+    private async Task SendAsync(WatchResponse response, EtcdWatcher? watch = null)
     {
         await _sendLock.AcquireAsync(watch?.Ended ?? _end.Token);
         try
         {
-            MemoryLimiter memory = host.Budget.Responses;
-            using IDisposable? permit = bytes <= MemoryBudget.FreeBytes ? null
-                : await memory.AcquireAsync(call.MemoryOwner, Math.Min(bytes, memory.MaxPermitBytes), Timeout.InfiniteTimeSpan, watch?.Ended ?? _end.Token);
             watch?.Ended.ThrowIfCancellationRequested();
             if (watch is not null && response is { Events: null, EncodedEvents: null } && response.Header!.Revision < _notifiedRevision)
             {

@@ -42,7 +42,7 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
         _passwords = new PasswordHashing(NullLogger<PasswordHashing>.Instance, clock, new CheapHasher(machine));
 
         // Leave the clients only what a full store would, or even less, so that a few megabytes of traffic exhaust their memory.
-        Budget.ReportStore(Budget.MaxStoreBytes);
+        Budget.ReportStore(Budget.MaxStoreBytes, Kv.HardLimits.MaxValueBytes);
         Budget.Streams.Resize(Budget.Streams.CapacityBytes / 3);
         Budget.Responses.Resize(Budget.Responses.CapacityBytes / _random.Between(1, 4), Budget.Responses.MaxPermitBytes);
         _limits = new ClientLimits(settings, clock);

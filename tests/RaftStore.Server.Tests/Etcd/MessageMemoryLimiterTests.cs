@@ -42,8 +42,8 @@ public sealed class MessageMemoryLimiterTests
     [Fact]
     public async Task Requests_ThatNeverArriveWhole_LeaveCapacityForOthers()
     {
-        _budget.Requests.Resize(Limit, oversizedBytes: 2 * Limit);
-        ManualRequest slow = await ArriveAsync(90_000);
+        _budget.Requests.Resize(Limit);
+        ManualRequest slow = await ArriveAsync(70_000);
         Task<ReadResult> rest = slow.Context.Request.BodyReader.ReadAsync().AsTask();
 
         await ArriveAsync(20_000);
@@ -111,11 +111,15 @@ public sealed class MessageMemoryLimiterTests
         PutRequest put = new() { Key = EtcdCaller.Bytes("k"), Value = new byte[100_000] };
         Metadata gzip = [new("grpc-internal-encoding-request", "gzip")];
         MemoryLimiter memory = server.Service<NodeService>().Budget.Requests;
-        MemoryLimiter.Permit[] all = [.. Enumerable.Range(0, 4).Select(_ => memory.TryAcquire(new object(), memory.CapacityBytes / 4)!)];
+        List<MemoryLimiter.Permit> all = [];
+        while (memory.TryAcquire(new object(), 20_000) is { } taken)
+        {
+            all.Add(taken);
+        }
 
         Assert.Equal("etcdserver: too many requests", (await etcd.RefusalAsync(EtcdMethods.Put, put, gzip)).Message);
 
-        Array.ForEach(all, permit => permit.Dispose());
+        all.ForEach(permit => permit.Dispose());
         await etcd.CallAsync(EtcdMethods.Put, put, gzip);
         await TestServer.UntilAsync(() => Task.FromResult(memory.UsedBytes == 0), "the memory is released");
     }
@@ -125,7 +129,7 @@ public sealed class MessageMemoryLimiterTests
     {
         MemoryLimiter memory = _budget.Requests;
         object[] greedy = [.. Enumerable.Range(0, 64).Select(_ => new object())];
-        for (int i = 0; i < 1000; i++)
+        for (int i = 0; i < 2000; i++)
         {
             _ = memory.TryAcquire(greedy[i % greedy.Length], 64 << 10);
         }

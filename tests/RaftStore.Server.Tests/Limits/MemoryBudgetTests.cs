@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
@@ -40,13 +41,52 @@ public sealed class MemoryBudgetTests
             for (int eighths = 0; eighths <= 8; eighths++)
             {
                 MemoryShares shares = empty with { StoreBytes = empty.MaxStore * eighths / 8 };
+                MemoryShares raised = shares with { MaxValueBytes = HardLimits.MaxValueBytes };
 
-                Assert.InRange(shares.Parts.Sum(part => part.Bytes), 0, totalBytes);
+                Assert.InRange(shares.Parts.Sum(part => part.Bytes), 0, totalBytes + (totalBytes < 512 * MiB ? 9 * MiB : 0));
+                Assert.InRange(raised.Parts.Sum(part => part.Bytes), 0, totalBytes + (totalBytes < 4096 * MiB ? 44 * MiB : 0));
                 Assert.All(shares.Parts, part => Assert.True(part.Bytes > 0 || part.Name == "store", part.Name));
-                Assert.InRange(shares.Overdraft, 0, totalBytes >= 6144 * MiB && shares.StoreBytes <= shares.Quota ? 0 : 248 * MiB);
-                Assert.True(shares.Queued > HardLimits.MaxValueBytes + HardLimits.MaxKeyBytes && shares.MaxPermit > 2L * HardLimits.MaxResultBytes);
+                Assert.InRange(shares.MaxPermit, 6L * new KvLimits().MaxValueBytes, shares.Shared);
+                Assert.InRange(raised.MaxPermit, 2L * HardLimits.MaxResultBytes, raised.Shared);
+                Assert.True(shares.Queued > HardLimits.MaxValueBytes + HardLimits.MaxKeyBytes);
             }
         }
+    }
+
+    [Theory]
+    [InlineData(512, 0)]
+    [InlineData(512, 8)]
+    [InlineData(1024, 7)]
+    [InlineData(1024, 8)]
+    public void Limiters_ManyClientsTakeAllTheyCan_StayWithinTheTotal(long totalMiB, int storeEighths)
+    {
+        MemoryBudget budget = new(totalMiB * MiB, new FakeTimeProvider());
+        MemoryShares shares = new(budget.TotalBytes, budget.MaxStoreBytes * storeEighths / 8);
+        budget.ReportStore(shares.StoreBytes);
+        MemoryLimiter[] limiters = [budget.Requests, budget.Responses, budget.Watches, budget.SendBuffers, budget.Streams];
+        for (long bytes = budget.Requests.MaxPermitBytes; bytes > 64 << 10; bytes /= 2)
+        {
+            while (Array.Exists(limiters, limiter => limiter.TryAcquire(new object(), bytes) is not null))
+            {
+            }
+        }
+
+        string[] others = ["program", "store", "log", "waiting writes", "watch backlog", "connections"];
+        long usedBytes = limiters.Sum(limiter => limiter.UsedBytes) + shares.Parts.Where(part => others.Contains(part.Name)).Sum(part => part.Bytes);
+        Assert.InRange(usedBytes, budget.TotalBytes / 64 * 63, budget.TotalBytes);
+    }
+
+    [Fact]
+    public void LargestPermit_OfAFullNode_FollowsTheLargestValue()
+    {
+        MemoryBudget budget = new(128 * MiB, TimeProvider.System);
+        budget.ReportStore(budget.MaxStoreBytes);
+        Assert.True(budget.Responses.MaxPermitBytes < HardLimits.MaxValueBytes);
+
+        budget.ReportStore(budget.MaxStoreBytes, HardLimits.MaxValueBytes);
+
+        Assert.NotNull(budget.Responses.TryAcquire("client", 2L * HardLimits.MaxResultBytes));
+        Assert.True(budget.Responses.MaxPermitBytes > 2L * HardLimits.MaxResultBytes);
     }
 
     [Fact]
@@ -79,8 +119,7 @@ public sealed class MemoryBudgetTests
             $"| `--max-memory` | {string.Join(" | ", totalsMiB)} |", "| --- |" + string.Concat(totalsMiB.Select(_ => " ---: |")),
             .. columns[0].Empty.Parts.Select((part, index) => Row(part.Name, shares => shares.Parts[index].Bytes / (double)MiB)),
             Row("**sum**", shares => shares.Parts.Sum(part => part.Bytes) / (double)MiB),
-            Row("largest oversized permit", shares => shares.MaxPermit / (double)MiB), Row("overdraft", shares => shares.Overdraft / (double)MiB),
-            Row("number of connections", shares => shares.MaxConnections),
+            Row("largest permit", shares => shares.MaxPermit / (double)MiB), Row("number of connections", shares => shares.MaxConnections),
         ];
         string path = Path.Combine(Repository.Root, "docs", "capacity.md");
         string page = File.ReadAllText(path);

@@ -9,8 +9,15 @@ public sealed class MemoryLimiterTests
 
     private readonly FakeTimeProvider _time = new();
     private readonly MemoryLimiter _limiter;
+    private readonly MemoryLimiter _bursting;
 
-    public MemoryLimiterTests() => (_limiter = new(_time)).Resize(100, oversizedBytes: 200);
+    public MemoryLimiterTests()
+    {
+        MemoryPool shared = new() { CapacityBytes = 200 };
+        (_limiter, _bursting) = (new(_time, shared), new(_time, shared) { AllowsBursts = true });
+        _limiter.Resize(100, maxPermitBytes: 175);
+        _bursting.Resize(100, maxPermitBytes: 175);
+    }
 
     [Fact]
     public void Owner_ThatNeverGivesBack_LeavesAQuarter()
@@ -35,18 +42,18 @@ public sealed class MemoryLimiterTests
     }
 
     [Fact]
-    public async Task OversizedPermits_GoToOneOwnerAtATime_AndBlockNoSmallOnes()
+    public async Task OversizedPermits_OfAllLimiters_ShareOnePoolAndBlockNoSmallOnes()
     {
-        MemoryLimiter.Permit first = _limiter.TryAcquire("a", 150)!;
-        Task<MemoryLimiter.Permit?> second = _limiter.AcquireAsync("b", 60, Long, default).AsTask();
-        Task<MemoryLimiter.Permit?> third = _limiter.AcquireAsync("c", 60, Long, default).AsTask();
-        Assert.Null(_limiter.TryAcquire("a", 60));
+        MemoryLimiter.Permit first = _bursting.TryAcquire("a", 150)!;
+        Task<MemoryLimiter.Permit?> second = _limiter.AcquireAsync("b", 120, Long, default).AsTask();
+        Task<MemoryLimiter.Permit?> third = _limiter.AcquireAsync("c", 120, Long, default).AsTask();
+        Assert.Null(_limiter.TryAcquire("a", 30));
         Assert.NotNull(_limiter.TryAcquire("a", 20));
         Assert.NotNull(_limiter.TryAcquire("d", 20));
 
         first.Dispose();
+        Assert.Equal(160, _limiter.UsedBytes);
         MemoryLimiter.Permit granted = (await second)!;
-        Assert.Equal((100, false), (_limiter.UsedBytes, third.IsCompleted));
         granted.Dispose();
         granted.Dispose();
         (await third)!.Dispose();
@@ -54,12 +61,47 @@ public sealed class MemoryLimiterTests
     }
 
     [Fact]
+    public void OversizedPermits_OfASlowClient_LeaveRoomForOthers()
+    {
+        Assert.NotNull(_limiter.TryAcquire("slow", 30));
+
+        // This would fit, but it would leave less than an eighth.
+        Assert.Null(_limiter.TryAcquire("slow", 150));
+        Assert.NotNull(_limiter.TryAcquire("other", 140));
+    }
+
+    [Fact]
+    public void Burst_BeyondTheCapacity_BorrowsButLeavesRoomForItsResponseAndForOthers()
+    {
+        _limiter.Resize(0, maxPermitBytes: 175);
+        while (_bursting.TryAcquire("greedy", 2) is not null)
+        {
+        }
+
+        Assert.InRange(_bursting.UsedBytes, 220, 226);
+        Assert.NotNull(_limiter.TryAcquire("greedy", 20));
+        Assert.NotNull(_limiter.TryAcquire("other", 20));
+    }
+
+    [Fact]
+    public async Task Owner_StalledInTheSharedPool_GivesWayToAnotherLimiter()
+    {
+        Connection stalled = Holding("a", 150);
+        Task<MemoryLimiter.Permit?> waiting = _bursting.AcquireAsync("other", 100, Long, default).AsTask();
+
+        _time.Advance(TimeSpan.FromSeconds(3.5));
+
+        Assert.True(stalled.IsEvicted);
+        Assert.NotNull(await waiting);
+    }
+
+    [Fact]
     public void Permit_ThatCannotGrow_KeepsItsMemory()
     {
         MemoryLimiter.Permit permit = _limiter.TryAcquire("a", 20)!;
-        using (_limiter.TryAcquire("b", 50))
+        using (_limiter.TryAcquire("b", 170))
         {
-            Assert.Equal((false, 70), (permit.TryGrowTo(30), _limiter.UsedBytes));
+            Assert.Equal((false, 190), (permit.TryGrowTo(30), _limiter.UsedBytes));
         }
 
         Assert.Equal((true, 30), (permit.TryGrowTo(30), _limiter.UsedBytes));
@@ -101,7 +143,7 @@ public sealed class MemoryLimiterTests
     [Fact]
     public async Task Waiter_TimedOutCancelledOrTooLarge_TakesNothing()
     {
-        using (_limiter.TryAcquire("a", 100))
+        using (_limiter.TryAcquire("a", 175))
         {
             Task<MemoryLimiter.Permit?> waiting = _limiter.AcquireAsync("b", 50, Long, default).AsTask();
             _time.Advance(Long);

@@ -1,0 +1,51 @@
+namespace RaftStore.Cluster.Limits;
+
+/// <summary>Memory that one or more <see cref="MemoryLimiter"/>s grant, and who holds it. Callers hold <see cref="Gate"/>.</summary>
+internal sealed class MemoryPool
+{
+    /// <summary>The bytes of each owner and each client.</summary>
+    private readonly Dictionary<object, long> _heldBytes = [];
+
+    /// <summary>The lock of all limiters that share this pool.</summary>
+    public Lock Gate { get; } = new();
+
+    /// <summary>The limiters that draw on this pool.</summary>
+    public List<MemoryLimiter> Limiters { get; } = [];
+
+    public long CapacityBytes { get; set; }
+
+    public long UsedBytes { get; private set; }
+
+    /// <summary>The bytes that the permit's client and its owner hold here.</summary>
+    public (long OfClient, long OfOwner) HeldBy(MemoryLimiter.Permit permit) =>
+        (_heldBytes.GetValueOrDefault(permit.Client), _heldBytes.GetValueOrDefault(permit.Owner));
+
+    /// <summary>True if what the client holds stays within <paramref name="factor"/> times the free bytes. This is known as a dynamic threshold (Choudhury and
+    /// Hahne, 1998). The same rule divides a client's share among its owners.</summary>
+    /// <param name="reservedBytes">Memory that only the first permit of an owner may use.</param>
+    /// <param name="countsItself">True to count the new permit as held, so that even a single permit leaves some memory to the others.</param>
+    public bool Fits(MemoryLimiter.Permit permit, long bytes, int factor, long reservedBytes = 0, bool countsItself = false)
+    {
+        (long clientBytes, long ownerBytes) = HeldBy(permit);
+        long freeBytes = CapacityBytes - UsedBytes - (ownerBytes > 0 ? reservedBytes : 0);
+        long clientFreeBytes = ((freeBytes * factor) - clientBytes) / (factor + 1);
+        return (freeBytes - bytes) * factor >= clientBytes + (countsItself ? bytes : 0)
+            && (ownerBytes == 0 || !permit.HasClient || (clientFreeBytes - bytes) * factor >= ownerBytes);
+    }
+
+    /// <summary>Charges bytes to the permit's owner and client. Negative bytes are released.</summary>
+    public void Add(MemoryLimiter.Permit permit, long bytes)
+    {
+        UsedBytes += bytes;
+        AddTo(permit.Owner, bytes);
+        AddTo(permit.Client, permit.HasClient ? bytes : 0);
+
+        void AddTo(object holder, long added)
+        {
+            if ((_heldBytes[holder] = _heldBytes.GetValueOrDefault(holder) + added) == 0)
+            {
+                _heldBytes.Remove(holder);
+            }
+        }
+    }
+}
