@@ -19,13 +19,15 @@ internal sealed class MemoryBudget
         (TotalBytes, Time) = (totalBytes, time);
 
         // A request is quickly sent again, and it cannot wait long for memory. So a stalled request gives way sooner than a stalled response.
-        Requests = new(time, _shared, stallTimeoutMs: 300) { ThresholdFactor = 7, KeepsReserve = true, ServesNewestFirst = true, AllowsBursts = true };
+        Requests = new(time, _shared, stallTimeoutMs: 300) { ThresholdFactor = 7, Reserve = (1.0 / 8, 0), ServesNewestFirst = true, AllowsBursts = true };
         Responses = new(time, _shared);
         SendBuffers = new(time, _shared) { AllowsBursts = true };
 
         // A watch that holds changes from history may be waiting for its time slice, and not for its client.
         Watches = new(time, _shared, stallTimeoutMs: 20_000);
-        Streams = new(time) { ThresholdFactor = 7 };
+
+        // Idle watches are never evicted, so a few greedy clients could otherwise keep out all others for good.
+        Streams = new(time) { ThresholdFactor = 7, Reserve = (1.0 / 32, 64 << 10) };
         Resize();
     }
 

@@ -79,8 +79,9 @@ internal sealed class MemoryLimiter
     /// <summary>The most memory that one client may hold, as a multiple of the free bytes.</summary>
     public int ThresholdFactor { get; init; } = 3;
 
-    /// <summary>True to keep an eighth of the capacity for the first permit of each owner. Many busy owners then still leave room for another.</summary>
-    public bool KeepsReserve { get; init; }
+    /// <summary>A fraction of the capacity that is kept for owners that hold at most <c>HeldBytes</c>. Many greedy owners then still leave room for a modest
+    /// one.</summary>
+    public (double Fraction, long HeldBytes) Reserve { get; init; }
 
     /// <summary>True to serve the newest waiter first. A burst of requests that never finish then does not delay the requests after it.</summary>
     public bool ServesNewestFirst { get; init; }
@@ -103,6 +104,15 @@ internal sealed class MemoryLimiter
             MaxPermitBytes = _usesShared ? maxPermitBytes : capacityBytes;
             _ceilingBytes = Math.Max(_ceilingBytes, MaxPermitBytes);
             GrantWaiting();
+        }
+    }
+
+    /// <summary>The bytes of the capacity that an owner or a client holds.</summary>
+    public long HeldBy(object holder)
+    {
+        lock (Gate)
+        {
+            return _own.HeldBy(new Permit(this, holder, transfer: null)).OfOwner;
         }
     }
 
@@ -193,7 +203,7 @@ internal sealed class MemoryLimiter
         bool isOversized = _usesShared && bytes > CapacityBytes / 4;
         bool mayBorrow = isOversized || (_usesShared && AllowsBursts);
         Count(permit, -hadBytes);
-        MemoryPool? pool = !isOversized && _own.Fits(permit, bytes, ThresholdFactor, KeepsReserve ? CapacityBytes / 8 : 0) ? _own
+        MemoryPool? pool = !isOversized && _own.Fits(permit, bytes, ThresholdFactor, ((long)(CapacityBytes * Reserve.Fraction), Reserve.HeldBytes)) ? _own
             : mayBorrow && (_shared.UsedBytes == 0 || _shared.Fits(permit, bytes, isOversized ? OversizedFactor : BurstFactor, countsItself: true)) ? _shared
             : null;
         permit.Pool = pool ?? permit.Pool;

@@ -22,14 +22,14 @@ internal sealed class MemoryPool
 
     /// <summary>True if what the client holds stays within <paramref name="factor"/> times the free bytes. This is known as a dynamic threshold (Choudhury and
     /// Hahne, 1998). The same rule divides a client's share among its owners.</summary>
-    /// <param name="reservedBytes">Memory that only the first permit of an owner may use.</param>
-    /// <param name="countsItself">True to count the new permit as held, so that even a single permit leaves some memory to the others.</param>
-    public bool Fits(MemoryLimiter.Permit permit, long bytes, int factor, long reservedBytes = 0, bool countsItself = false)
+    /// <param name="reserve">Memory that an owner may use only while it holds at most <c>HeldBytes</c>.</param>
+    /// <param name="countsItself">True to count a client's further permit as held, so that a large one cannot take what the others were left.</param>
+    public bool Fits(MemoryLimiter.Permit permit, long bytes, int factor, (long Bytes, long HeldBytes) reserve = default, bool countsItself = false)
     {
         (long clientBytes, long ownerBytes) = HeldBy(permit);
-        long freeBytes = CapacityBytes - UsedBytes - (ownerBytes > 0 ? reservedBytes : 0);
+        long freeBytes = CapacityBytes - UsedBytes - (ownerBytes > reserve.HeldBytes ? reserve.Bytes : 0);
         long clientFreeBytes = ((freeBytes * factor) - clientBytes) / (factor + 1);
-        return (freeBytes - bytes) * factor >= clientBytes + (countsItself ? bytes : 0)
+        return (freeBytes - bytes) * factor >= clientBytes + (countsItself && clientBytes > 0 ? bytes : 0)
             && (ownerBytes == 0 || !permit.HasClient || (clientFreeBytes - bytes) * factor >= ownerBytes);
     }
 

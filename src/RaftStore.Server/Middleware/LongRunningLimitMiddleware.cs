@@ -2,12 +2,13 @@ using Microsoft.Extensions.Primitives;
 using RaftStore.Cluster.Limits;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Limits;
+using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Limits long-running requests over HTTP/2: their number on one connection (<see cref="LongRunningRequestLimiter"/>), and their memory on all
 /// connections together. An HTTP/1.1 request has a connection to itself, which the <see cref="ConnectionLimiter"/> has counted.</summary>
-internal sealed class LongRunningLimitMiddleware(RequestDelegate next, NodeService node, UnauthenticatedStreamLimiter streams)
+internal sealed class LongRunningLimitMiddleware(RequestDelegate next, NodeService node, WatchService watches, UnauthenticatedStreamLimiter streams)
 {
     /// <summary>The memory of an open stream without its headers. A gRPC stream with one watch was measured at 14 KiB, and the watch has its own
     /// permit.</summary>
@@ -39,7 +40,7 @@ internal sealed class LongRunningLimitMiddleware(RequestDelegate next, NodeServi
             using MemoryLimiter.Permit? permit = overloaded is null ? node.Budget.Streams.TryAcquire(ClientId.Of(request.Caller), BytesOf(context)) : null;
             if (permit is null)
             {
-                request.Problem = overloaded ?? ClientLimits.TooManyStreams;
+                request.Problem = overloaded ?? watches.Refuse(request.Caller);
                 if (overloaded is null)
                 {
                     streams.CountRefused(context);

@@ -37,8 +37,15 @@ internal static class ResponseMemoryLimiter
 
     /// <summary>Reserves memory for a response before the response is built, and waits if necessary.</summary>
     /// <returns>Null, or the error to respond with.</returns>
-    public static async ValueTask<Problem?> HoldAsync(this MemoryLimiter responses, HttpContext context, long bytes) => bytes == 0 ? null
-        : bytes > responses.MaxPermitBytes ? TooLarge : Keep(context, await responses.AcquireAsync(OwnerOf(context), bytes, Timeout, context.RequestAborted));
+    public static async ValueTask<Problem?> HoldAsync(this MemoryLimiter responses, HttpContext context, long bytes)
+    {
+        // A transaction reserves for each of its ranges. With a permit for each, it would end up waiting for its own memory.
+        MemoryLimiter.Permit? held = bytes == 0 ? null : context.Features.Get<MemoryLimiter.Permit>();
+        long totalBytes = bytes + (held?.Bytes ?? 0);
+        return totalBytes > responses.MaxPermitBytes ? TooLarge
+            : bytes == 0 || held?.TryGrowTo(totalBytes) == true ? null
+            : Keep(context, await responses.AcquireAsync(OwnerOf(context), bytes, Timeout, context.RequestAborted));
+    }
 
     /// <summary>Charges already allocated response memory to the budget. If the budget is exhausted, the request fails at once, because waiting would keep the
     /// allocated memory in use.</summary>
@@ -106,6 +113,7 @@ internal static class ResponseMemoryLimiter
         if (permit is not null)
         {
             context.Response.RegisterForDispose(permit);
+            context.Features.Set(permit);
             return null;
         }
 

@@ -23,10 +23,6 @@ internal sealed class ClientLimits(ServerSettings settings, TimeProvider time) :
     private readonly LazyPartitionedLimiter<ClientId> _unauthenticated =
         Make(UnauthenticatedStreamsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)))!;
 
-    /// <summary>The error for a watch or a stream that does not fit into <see cref="Cluster.Limits.MemoryBudget.Streams"/>.</summary>
-    public static Problem TooManyStreams { get; } = new(ProblemType.Overloaded,
-        "This node's memory budget for open watches and streams is in use (--max-memory). End some, or use another node.");
-
     /// <summary>True if the bytes of each connection must be counted.</summary>
     public bool CountsBytes => _bytes is not null;
 

@@ -1,3 +1,4 @@
+using RaftStore.Cluster.Limits;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
@@ -8,12 +9,15 @@ using RaftStore.Services.Limits;
 namespace RaftStore.Services.Watches;
 
 /// <summary>Opens watches for every API. Thread-safe.</summary>
-internal sealed class WatchService(ReplicaHost host, KvService store, ClientLimits limits, FairQueuing fairness, ServerSettings settings)
+internal sealed partial class WatchService(
+    ReplicaHost host, KvService store, ClientLimits limits, FairQueuing fairness, ServerSettings settings, ILoggerFactory loggers)
 {
     /// <summary>The memory of an idle watch, without its keys.</summary>
     private const int WatchBytes = 2 << 10;
 
     private readonly WatchHub _hub = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
+    private readonly ILogger _log = loggers.CreateLogger("RaftStore.Http");
+    private readonly LogThrottle _warnings = new(intervalMs: 10_000);
 
     /// <summary>The size of the changes that are buffered for slow watches, in bytes.</summary>
     public long BacklogBytes => _hub.BacklogBytes;
@@ -56,9 +60,29 @@ internal sealed class WatchService(ReplicaHost host, KvService store, ClientLimi
         if (host.Budget.Streams.TryAcquire(client, WatchBytes + query.Keys.Start.Length + query.Keys.End.GetValueOrDefault().Length) is not { } memory)
         {
             permit.Dispose();
-            return (null, ClientLimits.TooManyStreams);
+            return (null, Refuse(call.Caller));
         }
 
         return (new WatchStream(host, _hub, query, after ?? view.Revision, view, call.Caller, permit) { Fairness = fairness, IdlePermit = memory }, null);
     }
+
+    /// <summary>Logs that a watch or a stream does not fit into <see cref="MemoryBudget.Streams"/>.</summary>
+    /// <returns>The error to respond with.</returns>
+    public Problem Refuse(in Caller caller)
+    {
+        MemoryLimiter memory = host.Budget.Streams;
+        long heldKiB = memory.HeldBy(ClientId.Of(caller)) >> 10;
+        if (_warnings.TryPass(host.Clock.NowMs, out _))
+        {
+            string client = caller.IsAuthenticated ? $"account {caller.Name}" : $"address {caller.From}";
+            LogRefused(_log, client, heldKiB, memory.UsedBytes >> 10, memory.CapacityBytes >> 10);
+        }
+
+        return new Problem(ProblemType.Overloaded,
+            $"This client has used its share of the node's memory for open watches and streams: {heldKiB} KiB (--max-memory). End some, or use another node.");
+    }
+
+    [LoggerMessage(1111, LogLevel.Warning,
+        "This node refuses new watches and streams of {Client}, which holds {HeldKiB} KiB. All clients hold {UsedKiB} of {LimitKiB} KiB. Raise --max-memory")]
+    private static partial void LogRefused(ILogger logger, string client, long heldKiB, long usedKiB, long limitKiB);
 }

@@ -85,6 +85,10 @@ internal sealed class WatchStream : IDisposable
     /// for a large permit. The others could not send their messages anyway, so they leave them in the backlog.</summary>
     public AsyncExclusiveLock? Turn { get; set; }
 
+    /// <summary>True if the last messages came from history, and count against <see cref="MemoryBudget.Watches"/>. New changes count against
+    /// <see cref="MemoryBudget.Responses"/> instead, so that they never wait behind watches that catch up.</summary>
+    public bool ReadsHistory { get; private set; }
+
     /// <summary>The first revision at which the client can start a new watch after this one has ended. The value is 0 unless the watch ended because its next
     /// changes were compacted or too large for the memory budget.</summary>
     public long ResumeAt { get; private set; }
@@ -98,10 +102,6 @@ internal sealed class WatchStream : IDisposable
     /// stall at once would make a client with only one endpoint reconnect in a busy loop.</remarks>
     public bool IsStalled => _hub.Stalls != _stallsAtStart
         && (_hub.Stall == WatchStallReason.Behind || (_hub.Stall == WatchStallReason.NoLeader && NeedsLeader));
-
-    /// <summary>True if the last messages came from history, and count against <see cref="MemoryBudget.Watches"/>. New changes count against
-    /// <see cref="MemoryBudget.Responses"/> instead, so that they never wait behind watches that catch up.</summary>
-    private bool ReadsHistory { get; set; }
 
     private MemoryLimiter Memory => ReadsHistory ? _host.Budget.Watches : _host.Budget.Responses;
 

@@ -51,7 +51,7 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
         Fairness = new FairQueuing(this, settings, NullLoggerFactory.Instance);
         NodeQuota quota = new(this, settings, NullLogger<NodeQuota>.Instance);
         Store = new KvService(this, Permissions, quota, new TrafficSampler(clock), Fairness, settings);
-        Watches = new WatchService(this, Store, _limits, Fairness, settings);
+        Watches = new WatchService(this, Store, _limits, Fairness, settings, NullLoggerFactory.Instance);
         Leases = new LeaseService(this, Store, Permissions);
         Locks = new LockService(this, Store, Leases, Permissions);
         Accounts = new AuthService(this, Store, Permissions, _passwords, Authenticator, settings);

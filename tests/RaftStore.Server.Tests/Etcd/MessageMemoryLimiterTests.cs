@@ -4,8 +4,10 @@ using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Server.Api.Etcd;
+using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
 using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Etcd;
@@ -37,6 +39,21 @@ public sealed class MessageMemoryLimiterTests
             Assert.False(await _memory.HoldAsync(new ManualRequest().Context, Response(1000), isJson: false));
             first.End();
         }
+    }
+
+    [Fact]
+    public async Task Response_OfManyParts_NeverWaitsForItsOwnMemory()
+    {
+        _budget.Responses.Resize(Limit, maxPermitBytes: 10 * Limit);
+        ManualRequest request = new();
+        for (int i = 0; i < 100; i++)
+        {
+            Assert.Null(await _budget.Responses.HoldAsync(request.Context, Limit / 10).AsTask().WaitAsync(Eventually.Deadline));
+        }
+
+        Assert.Equal(ProblemType.RangeTooLarge, (await _budget.Responses.HoldAsync(request.Context, 1))?.Type);
+        request.End();
+        Assert.Equal(0, _budget.Responses.UsedBytes);
     }
 
     [Fact]

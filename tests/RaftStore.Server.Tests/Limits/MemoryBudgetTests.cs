@@ -77,6 +77,20 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
+    public void Streams_BesideManyGreedyClients_LeaveAModestOneAFew()
+    {
+        MemoryLimiter streams = new MemoryBudget(512 * MiB, new FakeTimeProvider()).Streams;
+        for (int greedy = 0; greedy < 8; greedy++)
+        {
+            while (streams.TryAcquire($"greedy {greedy}", 2 << 10) is not null)
+            {
+            }
+        }
+
+        Assert.All(Enumerable.Range(0, 4), _ => Assert.NotNull(streams.TryAcquire("modest", 14 << 10)));
+    }
+
+    [Fact]
     public void LargestPermit_OfAFullNode_FollowsTheLargestValue()
     {
         MemoryBudget budget = new(128 * MiB, TimeProvider.System);
@@ -111,7 +125,7 @@ public sealed class MemoryBudgetTests
     [Fact]
     public void ReferenceTable_OfTheShares_IsCurrent()
     {
-        long[] totalsMiB = [128, 256, 512, 1024, 4096];
+        long[] totalsMiB = [128, 256, 512, 768, 1024, 4096];
         (MemoryShares Empty, MemoryShares Full)[] columns =
             [.. totalsMiB.Select(total => new MemoryShares(total * MiB, 0)).Select(empty => (empty, empty with { StoreBytes = empty.Quota }))];
         string[] rows =

@@ -99,9 +99,9 @@ public sealed class MemoryLimiterTests
     public void Permit_ThatCannotGrow_KeepsItsMemory()
     {
         MemoryLimiter.Permit permit = _limiter.TryAcquire("a", 20)!;
-        using (_limiter.TryAcquire("b", 170))
+        using (_limiter.TryAcquire("b", 175))
         {
-            Assert.Equal((false, 190), (permit.TryGrowTo(30), _limiter.UsedBytes));
+            Assert.Equal((false, 195), (permit.TryGrowTo(30), _limiter.UsedBytes));
         }
 
         Assert.Equal((true, 30), (permit.TryGrowTo(30), _limiter.UsedBytes));
@@ -110,7 +110,7 @@ public sealed class MemoryLimiterTests
     [Fact]
     public async Task Owner_WithoutProgressWhileOthersWait_IsEvicted()
     {
-        (Connection stalled, Connection unwanted) = (Holding("a", 100), Holding("a", 10));
+        (Connection stalled, Connection unwanted) = (Holding("a", 150), Holding("a", 10));
         Task<MemoryLimiter.Permit?> waiting = _limiter.AcquireAsync("other", 100, Long, default).AsTask();
 
         _time.Advance(TimeSpan.FromSeconds(3));

@@ -109,7 +109,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
             share.Add(permit);
         }
 
-        Assert.Contains("--max-memory", (await CreateAsync(open, "more")).CancelReason, StringComparison.Ordinal);
+        Assert.Contains($"{Budget.Streams.UsedBytes >> 10} KiB (--max-memory)", (await CreateAsync(open, "more")).CancelReason, StringComparison.Ordinal);
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> more = Own(new EtcdCaller(_server.BaseAddress)).Open(EtcdMethods.Watch);
         Assert.Equal(StatusCode.ResourceExhausted, (await Assert.ThrowsAsync<RpcException>(() => NextAsync(more))).StatusCode);
         await ProblemAssert.IsAsync(ProblemType.Overloaded, await _server.Client.GetAsync("/v1/watch?key=k", HttpCompletionOption.ResponseHeadersRead));
