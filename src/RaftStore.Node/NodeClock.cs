@@ -11,15 +11,17 @@ public sealed class NodeClock(TimeProvider? time = null)
     /// <inheritdoc cref="MinFactor"/>
     public const double MaxFactor = 10;
 
-    private readonly TimeProvider _time = time ?? TimeProvider.System;
     private readonly Lock _gate = new();
     private ClockSpeedPeriod _segment = new(0, 0, 1);
 
     /// <summary>The real machine's monotonic milliseconds.</summary>
     public static long SystemMs => MonotonicMs(TimeProvider.System);
 
+    /// <summary>The machine's clock and timers, which <see cref="Factor"/> does not affect.</summary>
+    public TimeProvider Time { get; } = time ?? TimeProvider.System;
+
     /// <summary>The time on this clock, in milliseconds. It never goes backwards.</summary>
-    public long NowMs => Volatile.Read(ref _segment).At(MonotonicMs(_time));
+    public long NowMs => Volatile.Read(ref _segment).At(MonotonicMs(Time));
 
     /// <summary>The clock's speed relative to the machine's: 1.2 is 20% faster. Changing the speed does not change the current time.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The value is below <see cref="MinFactor"/> or above <see cref="MaxFactor"/>.</exception>
@@ -35,7 +37,7 @@ public sealed class NodeClock(TimeProvider? time = null)
 
             lock (_gate)
             {
-                long systemMs = MonotonicMs(_time);
+                long systemMs = MonotonicMs(Time);
                 Volatile.Write(ref _segment, new ClockSpeedPeriod(systemMs, _segment.At(systemMs), value));
             }
         }

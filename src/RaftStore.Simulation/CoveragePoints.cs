@@ -217,8 +217,19 @@ public static class CoveragePoints
         "well-behaved client served beside hostile ones",
     ];
 
+    private static readonly string[] OfDeployments =
+    [
+        "deployment settled after its operator's mistakes",
+        "empty nodes started beside a restored one",
+        "members swapped addresses",
+        "node joined through the service for members",
+        "refused node replaced",
+        "rolled-back disk refused",
+        "second process of a member refused",
+    ];
+
     /// <summary>The coverage points that a batch of runs must reach. If the batch misses a coverage point, fault injection is not working as
     /// intended.</summary>
     public static IReadOnlyList<string> Expected { get; } =
-        [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModel, .. OfFairQueuing, .. OfServices];
+        [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModel, .. OfFairQueuing, .. OfServices, .. OfDeployments];
 }

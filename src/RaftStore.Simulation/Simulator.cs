@@ -1,4 +1,5 @@
 using RaftStore.Simulation.Clients;
+using RaftStore.Simulation.Deployment;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
 
@@ -34,6 +35,7 @@ public static class Simulator
     public static SimulationResult Run(ulong seed, FaultProfile profile, long faultyMs = DefaultFaultyMs, Action<string>? listener = null)
     {
         SimulationRun world = new(seed, profile, listener);
+        SimulatedWorld last = world;
         string? broken = null;
         string? failure = null;
         try
@@ -41,12 +43,23 @@ public static class Simulator
             world.Start();
             world.RunFor(faultyMs);
             world.Finish();
+            if (profile.HasOperatorMistakes)
+            {
+                DeploymentRun deployment = new(seed, listener);
+                last = deployment;
+                deployment.Run(2 * faultyMs);
+                world.Trace.Print($"the second cluster's trace has the hash {deployment.Trace.Hash}");
+                foreach ((string point, long times) in deployment.Coverage.Hits)
+                {
+                    world.Coverage.Hit(point, times);
+                }
+            }
         }
         catch (Exception exception)
         {
             // Any unexpected exception of the product ends the run like a broken rule.
-            broken = $"at {world.Events.NowUs / 1000.0:F3} ms: {exception.Message}";
-            failure = Describe(world, broken, exception);
+            broken = $"at {last.Events.NowUs / 1000.0:F3} ms: {exception.Message}";
+            failure = Describe(last, broken, exception);
         }
 
         return new SimulationResult(seed, world.Trace.Hash, profile, world.Counts, world.Coverage.Hits, world.Events.NowMs,

@@ -122,19 +122,31 @@ internal sealed class Bootstrapper : IDisposable
         Volatile.Write(ref _members, members);
         _state.BecameMember(cluster, id);
         _discovery?.Settle();
+        lock (_gate)
+        {
+            // A node that has just joined must respond to initial members too. If all members have joined, an empty node would otherwise never hear of them.
+            if (_bootstrap is null && !_isStopped && _directory.Identity is { } joined)
+            {
+                Form(BootstrapState.ListOf(joined), joined);
+            }
+        }
     }
 
-    /// <summary>The addresses that DNS lists for the named node. Called when the node's known address is unreachable, so this method also requests a new
-    /// discovery round.</summary>
-    public IReadOnlyList<string> FindMoved(string name)
+    /// <summary>The addresses to try for a member that may have moved: first from the configuration, then from <c>--cluster</c>, then from DNS. Called when the
+    /// member is not connected, so this method also requests a new discovery round. A read replica reports its new address when it connects.</summary>
+    public IReadOnlyList<string> AddressesToTry(Member member)
     {
-        if (_discovery is null)
-        {
-            return [];
-        }
-
-        _discovery.Want();
-        return _discovery.Book.Find(name);
+        DiscoveryClient? discovery = member.IsReadReplica ? null : _discovery;
+        discovery?.Want();
+        return
+        [
+            .. _settings.InitialMembers
+                .Where(initialMember => string.Equals(initialMember.Name, member.Name, StringComparison.Ordinal))
+                .Select(initialMember => initialMember.PeerAddress)
+                .Prepend(member.PeerAddress)
+                .Concat(discovery?.Book.Find(member.Name) ?? [])
+                .Distinct(StringComparer.OrdinalIgnoreCase),
+        ];
     }
 
     /// <inheritdoc/>
@@ -203,7 +215,7 @@ internal sealed class Bootstrapper : IDisposable
         _state.IdentityWritten(identity);
     }
 
-    /// <summary>Acts on the result of a DNS discovery round. After startup, only this method changes <see cref="_bootstrap"/>.</summary>
+    /// <summary>Acts on the result of a DNS discovery round.</summary>
     private void Conclude(DiscoveryStep step)
     {
         lock (_gate)

@@ -82,7 +82,7 @@ internal sealed class AddressPublisher(Replica replica, NodeClock clock, PeerIde
                 told = outcome.Result;
             }
 
-            await Task.Delay(mayBeDone ? ApplyMs : RetryMs);
+            await Task.Delay(TimeSpan.FromMilliseconds(mayBeDone ? ApplyMs : RetryMs), clock.Time);
         }
     }
 

@@ -26,7 +26,7 @@ internal enum NodePhase
 }
 
 /// <summary>Starts and stops one node: data directory, bootstrap, peers, log, state machine, event loop. Thread-safe.</summary>
-internal sealed class NodeHost : ReplicaHost, IAsyncDisposable
+internal sealed class NodeHost : MemberHost, IAsyncDisposable
 {
     /// <summary>How long <see cref="DisposeAsync"/> waits for unfinished work if <see cref="StopAsync"/> was not called.</summary>
     private static readonly TimeSpan DisposeLimit = TimeSpan.FromSeconds(1);
@@ -209,13 +209,11 @@ internal sealed class NodeHost : ReplicaHost, IAsyncDisposable
         }
     }
 
-    /// <inheritdoc cref="PeerTransport.VersionOf"/>
-    public string? VersionOf(NodeId member) => Running?.Transport.VersionOf(member);
+    /// <inheritdoc cref="PeerDirectory.VersionOf"/>
+    public string? VersionOf(NodeId member) => Running?.Transport.Peers.VersionOf(member);
 
-    /// <summary>Probes a peer address to learn which node listens on it.</summary>
-    /// <param name="peer">The address, as host:port.</param>
-    /// <param name="timeoutMs">Timeout in milliseconds.</param>
-    internal Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) =>
+    /// <inheritdoc/>
+    public override Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) =>
         PeerProbeResult.AskAsync(Running?.Transport.Self ?? _self, peer, timeoutMs, _network.Sockets);
 
     /// <summary>If this node is the leader, transfers leadership to another voter. The minimum election timeout limits how long the transfer may take. If the
@@ -326,11 +324,7 @@ internal sealed class NodeHost : ReplicaHost, IAsyncDisposable
                 + "another directory");
         }
 
-        if (directory.IsOlderCopy)
-        {
-            throw OlderCopy("an earlier run found that the log lacks entries that this node had acknowledged");
-        }
-
+        OlderCopyGuard.Check(directory);
         if (_settings.IsReadReplica && !identity.IsReadReplica)
         {
             throw new DataDirectoryException(directory.Path, -1, $"{identity.Name} did not join as a read replica, and cannot become one",
@@ -363,7 +357,7 @@ internal sealed class NodeHost : ReplicaHost, IAsyncDisposable
             RunningNode running;
             try
             {
-                running = RunningNode.Start(_settings, Files, _directory!, identity, _bootstrapper!.FindMoved,
+                running = RunningNode.Start(_settings, Files, _directory!, identity, _bootstrapper!.AddressesToTry,
                     new NodeDependencies(_network, Clock, Clients, Faults, _log, Budget, Tuning, Observer), _progress, Fail, Removed);
             }
             catch (OperationCanceledException) when (_progress.IsAbandoned)
@@ -407,7 +401,7 @@ internal sealed class NodeHost : ReplicaHost, IAsyncDisposable
             return;
         }
 
-        Exception failure = exception is LostEntriesException lost ? RefuseDirectory(lost) : exception;
+        Exception failure = exception is LostEntriesException lost ? OlderCopyGuard.Refuse(_directory!, lost) : exception;
         try
         {
             _failed.Cancel();
@@ -424,30 +418,6 @@ internal sealed class NodeHost : ReplicaHost, IAsyncDisposable
 
         _onFatal(failure);
     }
-
-    /// <summary>Marks the directory, because only the current leader can notice the lost entries. Under the next leader, the node would start and vote. A read
-    /// replica never votes, so it may try again.</summary>
-    private DataDirectoryException RefuseDirectory(LostEntriesException lost)
-    {
-        try
-        {
-            if (_directory is { Identity.IsReadReplica: false })
-            {
-                _directory.MarkAsOlderCopy();
-            }
-
-            return OlderCopy(lost.Message);
-        }
-        catch (StorageIoException failure)
-        {
-            return OlderCopy($"{lost.Message} (the next start may not notice this, because {failure.Message})");
-        }
-    }
-
-    private DataDirectoryException OlderCopy(string finding) => new(
-        _settings.DataPath, -1, $"{finding}: the directory was restored from an older copy, or its disk lost data that it had confirmed",
-        $"The node may also have forgotten its votes, so {_settings.Name} must not run with this directory. Replace the node (kvctl member "
-            + $"replace {_settings.Name}), or restore the latest state of the directory");
 
     private void Stop(TimeSpan limit)
     {
@@ -513,7 +483,7 @@ internal sealed class NodeHost : ReplicaHost, IAsyncDisposable
         public MembersView(RunningNode running)
         {
             _configuration = running.Replica.Status.Configuration;
-            var addresses = running.Transport.ClientAddresses;
+            var addresses = running.Transport.Peers.ClientAddresses;
             _addresses = addresses;
             Members = _configuration.Map(member => member with { ClientAddress = addresses.GetValueOrDefault(member.Id, member.ClientAddress) });
         }
@@ -521,6 +491,6 @@ internal sealed class NodeHost : ReplicaHost, IAsyncDisposable
         public Configuration Members { get; }
 
         public bool IsOf(RunningNode running) => ReferenceEquals(_configuration, running.Replica.Status.Configuration)
-            && ReferenceEquals(_addresses, running.Transport.ClientAddresses);
+            && ReferenceEquals(_addresses, running.Transport.Peers.ClientAddresses);
     }
 }

@@ -55,7 +55,7 @@ internal sealed class RunningNode : IDisposable
     /// <summary>Recovers the node from disk and starts its threads.</summary>
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The node's identity in a formed cluster.</param>
-    /// <param name="findMoved">Returns additional addresses for a node name. Called before every connection attempt.</param>
+    /// <param name="addressesOf">Returns the addresses to try for a member. Called before every connection attempt.</param>
     /// <param name="dependencies">What the node needs from its host.</param>
     /// <param name="progress">Receives the progress of recovery.</param>
     /// <param name="onFatal">Called once if the node fails.</param>
@@ -63,9 +63,8 @@ internal sealed class RunningNode : IDisposable
     /// removal.</param>
     /// <exception cref="DataDirectoryException">The data directory is corrupt.</exception>
     public static RunningNode Start(
-        ServerSettings settings, IFileSystem files, DataDirectory directory, NodeIdentity identity, Func<string, IReadOnlyList<string>> findMoved,
-            NodeDependencies dependencies,
-        StartupProgress progress, Action<Exception> onFatal, Action<string> onRemoved)
+        ServerSettings settings, IFileSystem files, DataDirectory directory, NodeIdentity identity, Func<Member, IReadOnlyList<string>> addressesOf,
+        NodeDependencies dependencies, StartupProgress progress, Action<Exception> onFatal, Action<string> onRemoved)
     {
         Stopwatch watch = Stopwatch.StartNew();
         (PeerNetwork network, NodeClock clock, ActiveClientCounter clients, FaultInjector? faults, ILogger log, MemoryBudget budget, _, _) = dependencies;
@@ -81,7 +80,7 @@ internal sealed class RunningNode : IDisposable
             };
             Replica? started = null;
             PeerTransport transport = new(self, () => Volatile.Read(ref started)?.Status.AppliedConfiguration ?? members,
-                member => AddressesOf(member, settings, findMoved), network.Limits, network.Sockets, network.Log);
+                addressesOf, network.Limits, network.Sockets, network.Log);
             NodeOptions options = MakeOptions(settings, directory.Identity!, budget, dependencies.Observer);
             Replica replica = new(options, recovered.Start, faults?.Over(transport) ?? transport);
             Volatile.Write(ref started, replica);
@@ -134,18 +133,6 @@ internal sealed class RunningNode : IDisposable
         _runtime.Dispose();
         _log.Dispose();
     }
-
-    /// <summary>The addresses to try for a member that may have moved: first from the configuration, then from <c>--cluster</c>, then from DNS. A wrong address
-    /// is harmless, because the handshake checks the cluster id and both node ids. A read replica reports its new address when it connects.</summary>
-    private static List<string> AddressesOf(Member member, ServerSettings settings, Func<string, IReadOnlyList<string>> findMoved) =>
-    [
-        .. settings.InitialMembers
-            .Where(initialMember => string.Equals(initialMember.Name, member.Name, StringComparison.Ordinal))
-            .Select(initialMember => initialMember.PeerAddress)
-            .Prepend(member.PeerAddress)
-            .Concat(member.IsReadReplica ? [] : findMoved(member.Name))
-            .Distinct(StringComparer.OrdinalIgnoreCase),
-    ];
 
     private static NodeOptions MakeOptions(ServerSettings settings, NodeIdentity identity, MemoryBudget budget, INodeObserver? observer)
     {

@@ -51,7 +51,8 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
         if (Environment.TickCount64 >= _nextRoundMs)
         {
             IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id && !member.IsReadReplica);
-            _heard = [.. others.SelectMany(member => transport.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
+            _heard = [.. others.SelectMany(
+                member => transport.Peers.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
 
             // A connecting member's handshake may time out while this node is probing the other members. Cache the probe responses long enough for the member
             // to retry its handshake.

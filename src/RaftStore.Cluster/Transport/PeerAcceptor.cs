@@ -15,6 +15,19 @@ internal interface IBootstrapHandler
     byte[] Respond(string sender, byte[] message);
 }
 
+/// <summary>What a handshake needs from the transport of a running node.</summary>
+internal interface IMemberTransport
+{
+    PeerIdentity Self { get; }
+
+    /// <summary>The members as of the last applied entry.</summary>
+    Configuration Members { get; }
+
+    /// <summary>Checks, at the end of a handshake, that no other process runs as this peer. May block; see <see cref="DuplicateGuard.Admit"/>.</summary>
+    /// <exception cref="HandshakeException">The process is refused.</exception>
+    void Admit(NodeId peer, PeerProcess process, string remote);
+}
+
 /// <summary>Serves connections on the peer port: performs the handshake, then passes the connection to the bootstrap handler or the running node. Rejected
 /// connections are closed and counted.</summary>
 /// <param name="self">The identity that this node uses until it belongs to a cluster.</param>
@@ -68,7 +81,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
             PeerTransport? transport = Volatile.Read(ref _transport);
             IBootstrapHandler? bootstrap = Bootstrap;
             HandshakeResponse response = Respond(socket, request, transport, bootstrap);
-            socket.SendAll(HandshakeFrames.Encode(WithVersions(response)), limits.HandshakeTimeoutMs);
+            socket.SendAll(HandshakeFrames.Encode(response), limits.HandshakeTimeoutMs);
             if (response.Refusal == HandshakeRefusal.Forming || request.Channel == HandshakeChannel.Probe)
             {
                 return;
@@ -109,11 +122,27 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
 
     /// <summary>Responds to a handshake request, apart from the checks that need the connection. The response to a probe describes this node.</summary>
     /// <param name="transport">The running node's transport; null if there is none.</param>
-    public HandshakeResponse Welcome(HandshakeRequest request, PeerTransport? transport, bool canBootstrap)
+    public HandshakeResponse Welcome(HandshakeRequest request, IMemberTransport? transport, bool canBootstrap)
     {
         HandshakeResponse response = HandshakeRules.Respond(request, transport?.Self ?? self, transport?.Members, canBootstrap);
-        return response.Refusal == HandshakeRefusal.None && request.Channel == HandshakeChannel.Probe
-            ? ProbeResponse.Create(describe(request.SenderName, request.PeerAddress), response.Version) : response;
+        return WithVersions(response.Refusal == HandshakeRefusal.None && request.Channel == HandshakeChannel.Probe
+            ? ProbeResponse.Create(describe(request.SenderName, request.PeerAddress), response.Version) : response);
+    }
+
+    /// <summary>The last step of a member's handshake: refuses the sender if another process runs as that member.</summary>
+    /// <param name="welcome">The response of <see cref="Welcome"/>, which is returned if the sender is admitted.</param>
+    /// <param name="remote">Where the connection comes from.</param>
+    public HandshakeResponse Admit(HandshakeRequest request, HandshakeResponse welcome, IMemberTransport transport, string remote)
+    {
+        try
+        {
+            transport.Admit(new NodeId(request.SenderId), new PeerProcess(request.Incarnation, request.PeerAddress), remote);
+            return welcome;
+        }
+        catch (HandshakeException e)
+        {
+            return HandshakeRules.Refuse(self, e.Refusal, e.Message);
+        }
     }
 
     /// <summary>Counts a refused connection, and logs it unless another refusal was logged recently.</summary>
@@ -169,19 +198,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
             return response with { Members = known is null ? null : ConfigurationCodec.Encode(transport!.Newest) };
         }
 
-        if (known is null && !_members!.Admits(socket, request))
-        {
-            return HandshakeRules.RefuseUnlisted(request, self);
-        }
-
-        try
-        {
-            transport!.Admit(new NodeId(request.SenderId), new PeerProcess(request.Incarnation, request.PeerAddress), socket.Remote);
-            return response;
-        }
-        catch (HandshakeException e)
-        {
-            return HandshakeRules.Refuse(self, e.Refusal, e.Message);
-        }
+        return known is null && !_members!.Admits(socket, request)
+            ? HandshakeRules.RefuseUnlisted(request, self) : Admit(request, response, transport!, socket.Remote);
     }
 }

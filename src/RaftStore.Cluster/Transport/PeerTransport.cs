@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Net.Sockets;
-using RaftStore.Cluster.Settings;
 using RaftStore.Node;
 using RaftStore.Node.Messages;
 
@@ -12,7 +11,7 @@ namespace RaftStore.Cluster.Transport;
 /// one for each direction. The incoming and the outgoing connection can fail independently. The transport takes its member list from the Raft configuration. A
 /// removed member stays connected for a while, so that it learns of its removal. The transport also accepts an unknown node of the same cluster, which may be a
 /// new member that is not in this node's log yet (see <see cref="MemberCertificateCheck"/>). </remarks>
-internal sealed class PeerTransport : IPeerTransport, IDisposable
+internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposable
 {
     private const int Channels = 3;
 
@@ -26,15 +25,10 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     private readonly PeerSockets _sockets;
     private readonly PeerCounterCollector _meter;
     private readonly ILogger _log;
-    private readonly Func<Member, IReadOnlyList<string>> _addressesOf;
     private readonly Timer _lingerTimer;
-    private readonly Dictionary<NodeId, ulong> _incarnations = []; // under _gate
     private readonly FrameMemoryLimit _nonMemberMemory = new(PeerLimits.MaxNonMemberFrameBytes);
     private readonly ManualResetEvent _stopped = new(initialState: false);
     private ImmutableSortedDictionary<NodeId, PeerLink> _links = ImmutableSortedDictionary<NodeId, PeerLink>.Empty;
-    private ImmutableSortedDictionary<NodeId, string> _clientAddresses;
-    private ImmutableSortedDictionary<NodeId, string> _heardAddresses = ImmutableSortedDictionary<NodeId, string>.Empty;
-    private ImmutableSortedDictionary<NodeId, string> _versions = ImmutableSortedDictionary<NodeId, string>.Empty;
     private volatile Configuration? _newest;
     private OutgoingConnectionOptions? _setting;
     private bool _isStopped;
@@ -47,13 +41,12 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     {
         Self = self;
         _members = members;
-        _addressesOf = addressesOf;
         _limits = limits;
         _sockets = sockets;
         _meter = sockets.Meter;
         _log = log;
         Duplicates = new DuplicateGuard(FindProcess, peer => Links.GetValueOrDefault(peer)?.Reset(), TimeProvider.System, log);
-        _clientAddresses = ImmutableSortedDictionary<NodeId, string>.Empty.Add(self.Id, self.ClientAddress);
+        Peers = new PeerDirectory(self, addressesOf);
         _lingerTimer = new Timer(_ => CloseLeft(), state: null, limits.LingerCheckMs, limits.LingerCheckMs);
     }
 
@@ -61,14 +54,13 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 
     public DuplicateGuard Duplicates { get; }
 
-    /// <summary>The members as of the last applied entry.</summary>
+    public PeerDirectory Peers { get; }
+
+    /// <inheritdoc/>
     public Configuration Members => _members();
 
     /// <summary>The members as of the last entry in the log.</summary>
     public Configuration Newest => _newest ?? Members;
-
-    /// <summary>The members' client addresses, as learned from handshakes.</summary>
-    public ImmutableSortedDictionary<NodeId, string> ClientAddresses => Volatile.Read(ref _clientAddresses);
 
     private ImmutableSortedDictionary<NodeId, PeerLink> Links => Volatile.Read(ref _links);
 
@@ -125,11 +117,6 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     /// <summary>True if a peer has an open connection to this node. A connection closes if the peer is silent for too long.</summary>
     public bool HasConnectionFrom(NodeId peer) => Links.GetValueOrDefault(peer)?.Incoming[(int)PeerChannel.Control] is not null;
 
-    /// <summary>A member's program version, as of this node's last connection to it; null if there was no connection, or the member reported no
-    /// version.</summary>
-    public string? VersionOf(NodeId member) =>
-        member == Self.Id ? ServerVersion.Text : Volatile.Read(ref _versions).GetValueOrDefault(member) is { Length: > 0 } version ? version : null;
-
     /// <inheritdoc/>
     public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
     {
@@ -142,8 +129,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         return false;
     }
 
-    /// <summary>Checks, at the end of a handshake, that no other process runs as this peer. May block; see <see cref="DuplicateGuard.Admit"/>.</summary>
-    /// <exception cref="HandshakeException">The process is refused.</exception>
+    /// <inheritdoc/>
     public void Admit(NodeId peer, PeerProcess process, string remote)
     {
         if (Links.TryGetValue(peer, out PeerLink? link))
@@ -178,8 +164,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
             events = _setting.Events;
         }
 
-        LearnClientAddress(from.Id, from.ClientAddress);
-        LearnPeerAddress(from.Id, from.PeerAddress);
+        Peers.NoteCaller(from);
         ProbePeer(from.Id);
         PeerLog.Accepted(_log, from.Name, from.Id, StatusOf(from.Id), channel, socket.Remote);
         NonMemberThrottle pace = new();
@@ -323,8 +308,8 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         OutgoingConnection[] outgoing = new OutgoingConnection[Channels];
         for (int channel = 0; channel < Channels; channel++)
         {
-            outgoing[channel] = new OutgoingConnection(Self, peer, (PeerChannel)channel, () => AddressesOf(Links.GetValueOrDefault(peer.Id)?.Peer ?? peer),
-                StatusOf, _setting!);
+            outgoing[channel] = new OutgoingConnection(Self, peer, (PeerChannel)channel,
+                () => Peers.AddressesOf(Links.GetValueOrDefault(peer.Id)?.Peer ?? peer), StatusOf, _setting!);
         }
 
         PeerLink link = new(peer, isNonMember, outgoing) { Incoming = old?.Incoming ?? new PeerSocket?[Channels] };
@@ -384,10 +369,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
                 {
                     closed.Add(link);
                     Volatile.Write(ref _links, _links.Remove(link.Peer.Id));
-                    Volatile.Write(ref _clientAddresses, _clientAddresses.Remove(link.Peer.Id));
-                    Volatile.Write(ref _heardAddresses, _heardAddresses.Remove(link.Peer.Id));
-                    Volatile.Write(ref _versions, _versions.Remove(link.Peer.Id));
-                    _incarnations.Remove(link.Peer.Id);
+                    Peers.Forget(link.Peer.Id);
                     Duplicates.Forget(link.Peer.Id);
                 }
             }
@@ -437,51 +419,13 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>Addresses to try for a peer; the address from the peer's handshake comes last. If a peer has moved, its handshake reports the new address
-    /// before the configuration does. A wrong address does no harm, because the handshake checks the cluster id and both node ids.</summary>
-    public IReadOnlyList<string> AddressesOf(Member peer)
-    {
-        IReadOnlyList<string> said = _addressesOf(peer);
-        string? heard = Volatile.Read(ref _heardAddresses).GetValueOrDefault(peer.Id);
-        return heard is null || said.Contains(heard, StringComparer.OrdinalIgnoreCase) ? said : [.. said, heard];
-    }
-
-    private void LearnPeerAddress(NodeId peer, string peerAddress)
-    {
-        lock (_gate)
-        {
-            if (peerAddress.Length > 0)
-            {
-                Volatile.Write(ref _heardAddresses, _heardAddresses.SetItem(peer, peerAddress));
-            }
-        }
-    }
-
     private void LearnFrom(NodeId peer, HandshakeResponse response)
     {
-        LearnClientAddress(peer, response.ClientAddress);
         lock (_gate)
         {
-            Volatile.Write(ref _versions, _versions.SetItem(peer, response.ProgramVersion));
-
-            // A new incarnation means that the peer has restarted. Comparing incarnations detects a leader's restart even if it was too quick for a probe to
-            // fail.
-            ulong previous = _incarnations.GetValueOrDefault(peer);
-            _incarnations[peer] = response.Incarnation;
-            if (previous != 0 && response.Incarnation != 0 && previous != response.Incarnation)
+            if (Peers.NoteResponse(peer, response))
             {
                 _setting!.Events.Down(peer);
-            }
-        }
-    }
-
-    private void LearnClientAddress(NodeId peer, string clientAddress)
-    {
-        lock (_gate)
-        {
-            if (clientAddress.Length > 0)
-            {
-                Volatile.Write(ref _clientAddresses, _clientAddresses.SetItem(peer, clientAddress));
             }
         }
     }

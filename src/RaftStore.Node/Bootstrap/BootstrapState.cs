@@ -141,9 +141,9 @@ public sealed class BootstrapState
         }
     }
 
-    // To keep the member list short, omit all read replicas except this node, which must stay in the list. Do not mark this node as a read replica, because
-    // bootstrap messages cannot carry that flag.
-    private static Configuration ListOf(NodeIdentity identity) => new(identity.InitialMembers.Members
+    /// <summary>The list with which a member responds to initial members. To keep it short, it omits all read replicas except the member itself. That one is
+    /// not marked as a read replica, because bootstrap messages cannot carry the flag.</summary>
+    public static Configuration ListOf(NodeIdentity identity) => new(identity.InitialMembers.Members
         .Where(member => !member.IsReadReplica || member.Id == identity.Node).Select(member => member with { IsReadReplica = false }));
 }
 

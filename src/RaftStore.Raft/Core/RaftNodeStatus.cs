@@ -17,6 +17,9 @@ public sealed partial class RaftNode
     /// <summary>This node's current term.</summary>
     public long Term => _state.Term;
 
+    /// <summary>The term and the vote, which may not be durable yet. For simulations.</summary>
+    internal HardState HardState => _state.HardState;
+
     /// <summary>The leader of <see cref="Term"/>; <see cref="NodeId.None"/> if it is not known.</summary>
     public NodeId Leader => _role.LeaderId;
 

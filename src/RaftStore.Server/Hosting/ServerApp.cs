@@ -53,7 +53,7 @@ internal static class ServerApp
         });
         builder.WebHost.UseUrls([.. settings.Listen, .. settings.MetricsListen]);
         builder.Services.AddSingleton(settings);
-        builder.Services.AddSingleton(host).AddSingleton<ReplicaHost>(host).AddSingleton(host.Time).AddSingleton(host.Budget);
+        builder.Services.AddSingleton(host).AddSingleton<MemberHost>(host).AddSingleton<ReplicaHost>(host).AddSingleton(host.Time).AddSingleton(host.Budget);
         builder.Services.AddSingleton<IHostLifetime, EmbeddedHostLifetime>();
         builder.Services.AddSingleton<ClientConnections>();
         AddServices(builder.Services, settings, loggers);

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftStore.Contracts;
 using RaftStore.Node;
 using RaftStore.Node.Membership;
 using RaftStore.Node.Runtime;
@@ -40,7 +41,7 @@ internal sealed record NewMember(string Name, string Peer, string? Client, bool 
 internal readonly record struct MemberChangeOutcome(AdminOutcome Outcome, Configuration Members, Problem? Problem, string? Warning = null);
 
 /// <summary>Adds, moves, removes, promotes and repairs members, and transfers leadership, for every API. The node must be bootstrapped.</summary>
-internal sealed class MemberService(NodeHost host, Authorizer permissions, ServerSettings settings)
+internal sealed class MemberService(MemberHost host, Authorizer permissions, ServerSettings settings)
 {
     /// <summary>How long a request waits for a repair before it returns the progress instead. The wait is much shorter than a client's timeout.</summary>
     private const int RepairWaitMs = 2000;
@@ -69,6 +70,12 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     /// starts.</summary>
     public static bool IsNameless(Member member) => member.Name == member.PeerAddress;
 
+    /// <summary>Handles a request for a new member, which comes from an operator or from the joining node itself.</summary>
+    public ValueTask<MemberChangeOutcome> AddOrJoinAsync(ServiceCallContext call, AddMemberRequest request, NodeId replaces, bool force) =>
+        MembersJson.Validate(request, out NewMember added) is { } invalid ? ValueTask.FromResult(new MemberChangeOutcome(default, Members, invalid))
+        : added.Instance != 0 && replaces.IsNone ? JoinAsync(call, added, request.Rejoin == true, force)
+        : AddAsync(call, added, replaces, force);
+
     /// <summary>Adds a member as a learner.</summary>
     /// <param name="replaces">The voter to replace, or none.</param>
     /// <param name="force">True to add the member even if it does not respond, or if a different node responds at its address.</param>
@@ -96,7 +103,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     /// operator, because read replicas take no part in elections or commits.</summary>
     /// <param name="rejoins">True to let the joining node replace a voter or a learner; see <see cref="RejoinAsync"/>. A joining node may replace a dead read
     /// replica even if this parameter is false.</param>
-    public async ValueTask<MemberChangeOutcome> JoinAsync(ServiceCallContext call, NewMember added, bool rejoins, bool force)
+    private async ValueTask<MemberChangeOutcome> JoinAsync(ServiceCallContext call, NewMember added, bool rejoins, bool force)
     {
         // Only a read replica may take over a read replica's name. If any node could take the name, a read replica that rejoined without --read-replica would
         // become a voter.

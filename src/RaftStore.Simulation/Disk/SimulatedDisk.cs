@@ -155,6 +155,13 @@ public sealed class SimulatedDisk : IFileSystem
         ProcessKilled();
     }
 
+    /// <summary>Replaces everything with the visible state of another disk, as when a snapshot of a volume is restored.</summary>
+    public void RestoreFrom(SimulatedDisk image)
+    {
+        Wipe();
+        _root = image._root.Copy(durable: false, []);
+    }
+
     /// <inheritdoc/>
     public IFile Open(string path, FileOpenMode mode)
     {

@@ -13,7 +13,7 @@ internal sealed class PeerFailureReporter(SimulatedWorld world)
     {
         foreach (SimulatedMachine peer in world.Machines)
         {
-            if (peer.IsUp && !world.Network.IsCut(id, peer.Id) && !world.Network.IsCut(peer.Id, id))
+            if (peer.IsUp && peer.Id != id && !world.Network.IsCut(id, peer.Id) && !world.Network.IsCut(peer.Id, id))
             {
                 Report(peer, id);
             }

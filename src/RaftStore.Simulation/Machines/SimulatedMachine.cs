@@ -308,7 +308,7 @@ internal sealed class SimulatedMachine : IPeerTransport
             MemoryQuotaBytes = MemoryQuotaBytes,
         };
         Host = _world.Profile.Services is null ? null : new SimulatedHost(_world, this);
-        Replica = new Replica(Host?.Adapt(options) ?? options, recovered.Start, this);
+        Replica = _world.CreateReplica(this, Host?.Adapt(options) ?? options, recovered.Start);
         Host?.OnStarted(identity, Replica);
         Admission = _world.Profile.MinSeats > 0 ? new SimulatedAdmission(_world, this) : null;
     }

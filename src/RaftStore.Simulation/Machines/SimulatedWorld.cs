@@ -1,3 +1,4 @@
+using RaftStore.Node.Runtime;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
@@ -114,6 +115,9 @@ internal abstract class SimulatedWorld
         Register(id, machine);
     }
 
+    /// <summary>Creates the replica of a starting process. By default, it reaches every other machine by its id.</summary>
+    public virtual Replica CreateReplica(SimulatedMachine machine, NodeOptions options, NodeInitialState start) => new(options, start, machine);
+
     /// <summary>Starts a machine with an empty disk and <c>--join</c>.</summary>
     public abstract void StartJoining(SimulatedMachine machine);
 
@@ -139,7 +143,10 @@ internal abstract class SimulatedWorld
     protected abstract void Deliver(NodeId from, NodeId to, PeerChannel channel, byte[] frame);
 
     /// <summary>Called when the cluster has bootstrapped.</summary>
-    protected abstract void OnBootstrapped();
+    protected virtual void OnBootstrapped()
+    {
+        // Only some runs have invariants that depend on the initial members.
+    }
 
     private void Register(NodeId id, SimulatedMachine machine) => SimAssert.That(_byId.TryAdd(id, machine), $"two machines were given the id {id}");
 }

@@ -1,6 +1,8 @@
 using System.Net;
 using System.Text.Json;
 using RaftStore.Contracts;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Members;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
@@ -21,18 +23,14 @@ internal sealed class SimulatedJoinEndpoint(SimulatedWorld world, MembershipWork
     public Task<(HttpStatusCode Status, string Body)> HandleAsync(SimulatedMachine asked, byte[] json)
     {
         AddMemberRequest request = JsonSerializer.Deserialize(json, ApiJson.Default.AddMemberRequest)!;
-        ulong instance = ulong.Parse(request.Instance!, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
+        SimAssert.That(MembersJson.Validate(request, out NewMember added) is null, $"the request of {request.Name} to join is invalid");
         Configuration members = asked.Replica!.Status.AppliedConfiguration;
         Member? present = members.Members.LastOrDefault(member => member.Name == request.Name);
 
         // If this is a retry, or an operator has already added the node, update the existing member.
-        MembershipChange change = present is not null && (members.IsLearner(present.Id) || present.Instance == instance)
-            ? new MemberUpdate(present.Id, request.Peer, request.Client, instance)
-            : new LearnerAddition(request.Name, request.Peer, request.Client!, autoPromote, _replaces, instance)
-            {
-                Placement = new(request.Zone ?? ""),
-                IsReadReplica = request.ReadReplica == true,
-            };
+        MembershipChange change = present is not null && (members.IsLearner(present.Id) || present.Instance == added.Instance)
+            ? new MemberUpdate(present.Id, added.Peer, added.Client, added.Instance)
+            : (added with { AutoPromote = autoPromote }).ToAddition(_replaces);
         TaskCompletionSource<(HttpStatusCode, string)> response = new();
         membership.Run(AdminOperation.Change(asked, change, TimeoutMs, outcome =>
         {
@@ -43,19 +41,24 @@ internal sealed class SimulatedJoinEndpoint(SimulatedWorld world, MembershipWork
         return response.Task;
     }
 
+    /// <summary>The HTTP response to a request to join.</summary>
+    public static (HttpStatusCode Status, string Body) ResponseTo(MemberChangeOutcome outcome, ClusterId cluster)
+    {
+        if (outcome.Problem is { } problem)
+        {
+            ProblemResponse error = new(ProblemType.UrnPrefix + problem.Type.Name, Detail: problem.Detail);
+            return ((HttpStatusCode)problem.Type.Status, JsonSerializer.Serialize(error, ApiJson.Default.ProblemResponse));
+        }
+
+        MemberChangeResponse added = MembersJson.From(cluster, outcome.Members, outcome.Outcome.Member);
+        return (HttpStatusCode.OK, JsonSerializer.Serialize(added, ApiJson.Default.MemberChangeResponse));
+    }
+
     // The asked member may not have applied the change yet, so the joining node has to check the members that it is sent.
     private (HttpStatusCode, string) ResponseTo(AdminOutcome outcome, SimulatedMachine asked)
     {
-        if (outcome.Result is AdminResult.Done or AdminResult.Unchanged)
-        {
-            byte[] members = ConfigurationCodec.Encode(asked.Replica!.Status.AppliedConfiguration);
-            MemberChangeResponse added = new($"{outcome.Member}", ClusterId: $"{world.Cluster}", Configuration: members);
-            return (HttpStatusCode.OK, JsonSerializer.Serialize(added, ApiJson.Default.MemberChangeResponse));
-        }
-
-        bool mayPass = outcome.Result is AdminResult.TimedOut or AdminResult.NoLeader or AdminResult.Unknown or AdminResult.Overloaded;
-        ProblemResponse problem = new(Detail: $"{IdentifierFormatter.Of(outcome.Result)}{(outcome.Member.IsNone ? "" : $", member {outcome.Member}")}");
-        return (mayPass ? HttpStatusCode.ServiceUnavailable : HttpStatusCode.Conflict, JsonSerializer.Serialize(problem, ApiJson.Default.ProblemResponse));
+        Configuration members = asked.Replica?.Status.AppliedConfiguration ?? world.InitialMembers;
+        return ResponseTo(new MemberChangeOutcome(outcome, members, MemberProblems.Of(outcome, members)), world.Cluster);
     }
 
     private void StepIn(string name, AdminOutcome outcome)

@@ -14,6 +14,7 @@ using RaftStore.Server.Api.Http.Auth;
 using RaftStore.Server.Api.Http.Transactions;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Tests.Fuzzing;
 

@@ -22,7 +22,7 @@ public sealed class PeerAcceptorTests
         socket.Send(TestFrames.Make(100, 1));
 
         Eventually.True(() => node.Received.Count == 1, "the frame is delivered");
-        Assert.Equal("http://n2", node.Transport.ClientAddresses[new(2)]);
+        Assert.Equal("http://n2", node.Transport.Peers.ClientAddresses[new(2)]);
         Assert.Equal(0, node.Meter.Snapshot.HandshakesRefused);
     }
 
@@ -279,7 +279,7 @@ public sealed class PeerAcceptorTests
     private static void AssertUnchanged(PeerNodeHarness node)
     {
         Assert.Empty(node.Received);
-        Assert.Single(node.Transport.ClientAddresses);
+        Assert.Single(node.Transport.Peers.ClientAddresses);
         Eventually.True(() => node.Meter.Snapshot.ConnectionsOpen == 0, "nothing is left open");
     }
 }

@@ -37,7 +37,7 @@ public sealed class PeerTransportTests
                 Eventually.True(() => node.Received.Count == 6, "two peers sent on three channels each");
                 Assert.All(node.Received, received => Assert.Equal((int)received.From.Value, TestFrames.MarkOf(received.Frame)));
                 Assert.Equal(6, node.Received.Select(received => (received.From, received.Channel)).Distinct().Count());
-                Assert.Equal(["http://n1", "http://n2", "http://n3"], node.Transport.ClientAddresses.Values);
+                Assert.Equal(["http://n1", "http://n2", "http://n3"], node.Transport.Peers.ClientAddresses.Values);
             }
         }
         finally

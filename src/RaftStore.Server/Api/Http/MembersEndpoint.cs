@@ -111,9 +111,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     {
         bool force = Parameters.Force.IsSet(request.Target);
         (AddMemberRequest body, Problem? invalid) = await bodies.ReadJsonAsync<AddMemberRequest>(context, request);
-        NewMember added = default!;
-        return invalid ?? MembersJson.Validate(body, out added) ?? Respond(context, await (added.Instance != 0 && replaces.IsNone
-            ? members.JoinAsync(request.Call, added, body.Rejoin == true, force) : members.AddAsync(request.Call, added, replaces, force)));
+        return invalid ?? Respond(context, await members.AddOrJoinAsync(request.Call, body, replaces, force));
     }
 
     private Problem? Respond(HttpContext context, MemberChangeOutcome outcome) =>

@@ -1,9 +1,11 @@
+using System.Globalization;
 using RaftStore.Contracts;
 using RaftStore.Node.Bootstrap;
+using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Services.Members;
+using RaftStore.Services.Errors;
 
-namespace RaftStore.Server.Api.Http;
+namespace RaftStore.Services.Members;
 
 /// <summary>Validates the requests that change members, and builds their response.</summary>
 internal static class MembersJson
@@ -23,25 +25,25 @@ internal static class MembersJson
         };
         if (!NodeName.IsValid(body.Name))
         {
-            return JsonBody.Invalid("'name' must be 1 to 63 letters, digits, '.', '_' or '-', starting with a letter or a digit.");
+            return Invalid("'name' must be 1 to 63 letters, digits, '.', '_' or '-', starting with a letter or a digit.");
         }
 
         if (body.Zone is { Length: > 0 } && !NodeName.IsValid(body.Zone))
         {
-            return JsonBody.Invalid($"'zone' is not a zone's name: {NodeName.Rule}.");
+            return Invalid($"'zone' is not a zone's name: {NodeName.Rule}.");
         }
 
         if (body.LeaderPriority is < -ServerSettings.MaxLeaderPriority or > ServerSettings.MaxLeaderPriority)
         {
-            return JsonBody.Invalid($"'leaderPriority' must be from -{ServerSettings.MaxLeaderPriority} to {ServerSettings.MaxLeaderPriority}.");
+            return Invalid($"'leaderPriority' must be from -{ServerSettings.MaxLeaderPriority} to {ServerSettings.MaxLeaderPriority}.");
         }
 
         if (body.Rejoin == true && instance == 0)
         {
-            return JsonBody.Invalid("'rejoin' needs 'instance'. To replace another member, use POST /v1/cluster/members/{member}/replace.");
+            return Invalid("'rejoin' needs 'instance'. To replace another member, use POST /v1/cluster/members/{member}/replace.");
         }
 
-        return problem ?? (hasValidInstance ? null : JsonBody.Invalid("'instance' must be 16 hexadecimal digits."));
+        return problem ?? (hasValidInstance ? null : Invalid("'instance' must be 16 hexadecimal digits."));
     }
 
     /// <summary>Checks a member's new addresses. At least one address is required.</summary>
@@ -53,15 +55,15 @@ internal static class MembersJson
             && address.Port != 0 && !address.IsEveryAddress ? address.ToString() : null;
         if (peer is not null && normalizedPeer is null)
         {
-            return JsonBody.Invalid("'peer' must be a HOST:PORT that the other members can connect to.");
+            return Invalid("'peer' must be a HOST:PORT that the other members can connect to.");
         }
 
         if (client is { Length: > 0 } && (client.Length > ConfigurationCodec.MaxTextLength || !ClientUrl.TryParse(client, out _)))
         {
-            return JsonBody.Invalid("'client' must be http://HOST:PORT or https://HOST:PORT.");
+            return Invalid("'client' must be http://HOST:PORT or https://HOST:PORT.");
         }
 
-        return peer is null && client is null ? JsonBody.Invalid("Give the member's new 'peer', its new 'client', or both.") : null;
+        return peer is null && client is null ? Invalid("Give the member's new 'peer', its new 'client', or both.") : null;
     }
 
     /// <summary>Builds the response to a membership change. <paramref name="changed"/> is the affected member.</summary>
@@ -73,4 +75,6 @@ internal static class MembersJson
             member.Id.ToString(), member.Name, configuration.IsVoter(member.Id) ? "voter" : "learner", member.PeerAddress, member.ClientAddress,
             member.Zone.Length == 0 ? null : member.Zone, member.IsReadReplica ? true : null))],
         ConfigurationCodec.Encode(configuration));
+
+    private static Problem Invalid(string detail) => new(ProblemType.InvalidRequest, detail);
 }

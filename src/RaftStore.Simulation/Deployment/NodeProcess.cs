@@ -1,0 +1,209 @@
+using System.Runtime.ExceptionServices;
+using Microsoft.Extensions.Logging;
+using RaftStore.Cluster.Bootstrap;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Transport;
+using RaftStore.Contracts;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
+using RaftStore.Node.Runtime;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Members;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Deployment;
+
+/// <summary>One run of a node's program. It connects the same production classes as <see cref="NodeHost"/>, on simulated sockets.</summary>
+internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
+{
+    private readonly DeploymentRun _run;
+    private readonly ServerSettings _settings;
+    private readonly ProcessClock _clock;
+    private readonly RandomStream _random;
+    private readonly VirtualScheduler _scheduler;
+    private readonly DeploymentNetwork _network;
+    private readonly MemberService _members;
+    private DataDirectory? _directory;
+    private Bootstrapper? _bootstrapper;
+    private StartedNode? _started;
+
+    public NodeProcess(DeploymentRun run, DeployedNode node)
+        : this(run, node, SettingsOf(run, node), new ProcessClock(run, node.Machine))
+    {
+    }
+
+    private NodeProcess(DeploymentRun run, DeployedNode node, ServerSettings settings, ProcessClock clock)
+        : base(settings, clock)
+    {
+        (_run, Node, _settings, _clock) = (run, node, settings, clock);
+        _random = new RandomStream(run.Seed, $"process of machine {node.Machine.Number} from {run.Events.NowUs}");
+        _scheduler = new VirtualScheduler(clock, _random);
+        _network = new DeploymentNetwork(run, this);
+        _members = new MemberService(this, new Authorizer(this), settings);
+        Incarnation = _random.NextBits();
+        Limits = new PeerLimits { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs };
+    }
+
+    public DeployedNode Node { get; }
+
+    public ulong Incarnation { get; }
+
+    public PeerLimits Limits { get; }
+
+    /// <summary>The connections to the other members; null until the node belongs to a cluster.</summary>
+    public SimulatedPeerTransport? Transport { get; private set; }
+
+    /// <summary>The handler for connections of initial members; null while they are refused.</summary>
+    public IBootstrapHandler? Bootstrap => _bootstrapper?.Acceptor.Bootstrap;
+
+    /// <summary>Never cancelled, because a simulated process ends without warning.</summary>
+    public override CancellationToken Stopping => CancellationToken.None;
+
+    protected override StartedNode? Started => _started;
+
+    /// <summary>Opens the data directory, and runs the node or looks for its cluster.</summary>
+    public void Boot() => _scheduler.Run(() =>
+    {
+        try
+        {
+            _directory = DataDirectory.Open(Node.Machine.Disk, SimulatedMachine.DataPath);
+            OlderCopyGuard.Check(_directory);
+            PeerNetwork peers = new(Limits, new PeerSockets(new PeerCounterCollector()), this) { Incarnation = Incarnation };
+            Configuration initialMembers = InitialCluster.Create(_settings.InitialMembers.Select(member => (member.Name, member.PeerAddress)));
+            _bootstrapper = new Bootstrapper(
+                _settings, _directory, _directory.Identity, initialMembers, new(_network, peers, Time, _random.NextBits, Fail), this, Run);
+            if (_directory.Identity is { State: BootstrapPhase.Formed } identity)
+            {
+                Run(identity);
+            }
+
+            _bootstrapper.Begin();
+        }
+        catch (DataDirectoryException refusal)
+        {
+            Fail(refusal);
+        }
+    });
+
+    /// <summary>Creates the replica and its transport, once the machine has read its disk.</summary>
+    public Replica CreateReplica(NodeOptions options, NodeInitialState start)
+    {
+        NodeIdentity identity = Node.Machine.Identity!;
+        PeerIdentity self = new(identity.Cluster, identity.Node, identity.Name, _settings.Advertise, _settings.PeerAdvertise) { Incarnation = Incarnation };
+        Transport = new SimulatedPeerTransport(_run, this, self, new PeerDirectory(self, _bootstrapper!.AddressesToTry), _random);
+        _started = new StartedNode(identity, new Replica(options with { Time = Time }, start, Transport), Clock.NowMs);
+        return _started.Replica;
+    }
+
+    /// <summary>Runs async code in this process, as soon as the process runs.</summary>
+    public void Start(Func<Task> work) => _scheduler.Post(_ => _scheduler.Start(work), state: null);
+
+    /// <summary>Runs code in this process at once.</summary>
+    public T Call<T>(Func<T> function)
+    {
+        T result = default!;
+        _scheduler.Run(() => result = function());
+        return result;
+    }
+
+    /// <summary>Responds to a handshake on the peer port.</summary>
+    public HandshakeResponse Welcome(HandshakeRequest request, DeployedNode from) => Call(() =>
+    {
+        PeerAcceptor acceptor = _bootstrapper!.Acceptor;
+        HandshakeResponse response = acceptor.Welcome(request, Transport, canBootstrap: Bootstrap is not null);
+        return response.Refusal != HandshakeRefusal.None || request.Channel is HandshakeChannel.Probe or HandshakeChannel.Bootstrap
+            ? response : acceptor.Admit(request, response, Transport!, from.Address);
+    });
+
+    /// <summary>Handles a request for a new member. The task never completes if this process ends first.</summary>
+    public Task<MemberChangeOutcome> AddMemberAsync(AddMemberRequest request, NodeId replaces)
+    {
+        TaskCompletionSource<MemberChangeOutcome> outcome = new();
+        Start(async () => outcome.SetResult(await _members.AddOrJoinAsync(new(default, RequiredPermission.Members), request, replaces, force: false)));
+        return outcome.Task;
+    }
+
+    public override Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) => _network.ProbeAsync(Transport!.Self, peer, timeoutMs);
+
+    public override void Fail(Exception exception)
+    {
+        if ((exception is LostEntriesException lost ? OlderCopyGuard.Refuse(_directory!, lost) : exception) is DataDirectoryException refusal)
+        {
+            Node.Restart($"exit code 3: {refusal.Message}");
+        }
+        else
+        {
+            // The caller may be a background task that nobody awaits, so the exception has to leave through an event.
+            _run.Events.After(0, () => ExceptionDispatchInfo.Throw(exception));
+        }
+    }
+
+    /// <summary>Ends the process.</summary>
+    public void Dispose()
+    {
+        _clock.HasEnded = true;
+        _bootstrapper?.Dispose();
+        _directory?.Dispose();
+    }
+
+    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
+        _run.Trace.Print($"{Node}: {formatter(state, exception)}");
+
+    public bool IsEnabled(LogLevel logLevel) => true;
+
+    public IDisposable? BeginScope<TState>(TState state)
+        where TState : notnull => null;
+
+    private static ServerSettings SettingsOf(DeploymentRun run, DeployedNode node)
+    {
+        bool discovers = run.UsesDiscovery && !node.IsCopy;
+        return new ServerSettings
+        {
+            Name = node.Name,
+            DataPath = SimulatedMachine.DataPath,
+            Advertise = node.ClientAddress,
+            PeerAdvertise = node.Address,
+            PeerListen = node.Address,
+            InitialMembers = [.. (discovers ? [node] : node.Group).Select(member => new InitialMember(member.Name, member.Address))],
+            Discover = discovers ? new DiscoveryTarget("cluster", Port: 1, Server: null) : null,
+            BootstrapExpect = node.Group.Count,
+        };
+    }
+
+    private void Run(NodeIdentity identity)
+    {
+        // The machine locks the directory itself.
+        _directory!.Dispose();
+        _run.Coverage.Hit("node joined through the service for members", identity.Instance != 0 && Node.Machine.Id.IsNone ? 1 : 0);
+        Node.Machine.AssumeIdentity(identity);
+        Node.Machine.Start();
+        _bootstrapper!.BecameMember(identity.Cluster, identity.Node, () => Transport!.Members);
+        Start(Transport!.RunAsync);
+        Start(new AddressPublisher(StartedReplica, Clock, Transport.Self, ProbeAsync, this).RunAsync);
+    }
+
+    /// <summary>Its timers stand still while the process is paused, and never fire after it has ended.</summary>
+    private sealed class ProcessClock(SimulatedWorld world, SimulatedMachine machine) : VirtualTimeProvider
+    {
+        private const long PausedPollUs = 10_000;
+
+        public bool HasEnded { get; set; }
+
+        public override long GetTimestamp() => machine.NowUs;
+
+        public override void After(long delayUs, Action action) => world.Events.After(delayUs, () =>
+        {
+            if (!HasEnded && machine.IsPaused)
+            {
+                After(PausedPollUs, action);
+            }
+            else if (!HasEnded)
+            {
+                action();
+            }
+        });
+    }
+}

@@ -1,0 +1,246 @@
+using RaftStore.Cluster.Transport;
+using RaftStore.Node.Handshakes;
+using RaftStore.Node.Messages;
+using RaftStore.Simulation.Time;
+
+namespace RaftStore.Simulation.Deployment;
+
+/// <summary>Replaces the sockets and threads of <see cref="PeerTransport"/>. It dials addresses, and production code decides who is accepted. A handshake takes
+/// no time, and one connection carries all three channels.</summary>
+internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
+{
+    private const int TickMs = 50;
+
+    private readonly DeploymentRun _run;
+    private readonly NodeProcess _process;
+    private readonly PeerDirectory _peers;
+    private readonly RandomStream _random;
+    private readonly DuplicateGuard _duplicates;
+    private readonly SortedDictionary<NodeId, Link> _links = [];
+
+    public SimulatedPeerTransport(DeploymentRun run, NodeProcess process, PeerIdentity self, PeerDirectory peers, RandomStream random)
+    {
+        (_run, _process, Self, _peers, _random) = (run, process, self, peers, random);
+        _duplicates = new DuplicateGuard(FindProcess, peer => Disconnect(_links[peer], isSilent: false), process.Time, process);
+    }
+
+    public PeerIdentity Self { get; }
+
+    public Configuration Members => _process.StartedReplica.Status.AppliedConfiguration;
+
+    private DeployedNode Node => _process.Node;
+
+    /// <summary>Opens connections, keeps them alive, and notices their end, for as long as the process runs.</summary>
+    public async Task RunAsync()
+    {
+        Follow(_process.StartedReplica.Status.Configuration);
+        while (true)
+        {
+            foreach (Link link in _links.Values)
+            {
+                Maintain(link);
+            }
+
+            await _process.DelayAsync(TickMs);
+        }
+    }
+
+    public void Follow(Configuration configuration)
+    {
+        foreach (Member member in configuration.Members.Where(Self.ConnectsTo))
+        {
+            LinkTo(member).Peer = member;
+        }
+
+        foreach (NodeId removed in _links.Keys.Where(configuration.WasRemoved).ToList())
+        {
+            Disconnect(_links[removed], isSilent: false);
+            _links.Remove(removed);
+        }
+    }
+
+    public bool Send(NodeId to, PeerChannel channel, PeerFrame frame) => _links.GetValueOrDefault(to)?.Outgoing is { } connection
+        && (connection.IsClosed || _run.Network.Send(Node.Key, connection.To.Key, channel, frame));
+
+    /// <summary>Passes on a frame from a machine, if its connection is still open here.</summary>
+    public void Receive(NodeId machine, PeerChannel channel, byte[] frame)
+    {
+        if (_links.Values.FirstOrDefault(link => link.Incoming?.From.Key == machine) is { } sender)
+        {
+            Node.Machine.Receive(sender.Peer.Id, channel, frame);
+        }
+    }
+
+    public void Admit(NodeId peer, PeerProcess process, string remote)
+    {
+        Link? link = _links.GetValueOrDefault(peer);
+        try
+        {
+            if (link is not null)
+            {
+                PeerContact contact = link.Incoming is not null ? PeerContact.Incoming : link.Outgoing is not null ? PeerContact.Outgoing : PeerContact.None;
+                _duplicates.Admit(link.Peer, process, remote, contact);
+            }
+        }
+        catch (HandshakeException refusal) when (refusal.Refusal == HandshakeRefusal.Sender)
+        {
+            _run.Rules.RefusedAsDuplicate(_process, process.Incarnation);
+            throw;
+        }
+
+        _run.Rules.Admitted(_process, process.Incarnation, link?.Peer);
+    }
+
+    /// <summary>Closes all connections.</summary>
+    /// <param name="isSilent">True if no peer sees them end.</param>
+    public void Close(bool isSilent)
+    {
+        foreach (Link link in _links.Values)
+        {
+            Disconnect(link, isSilent);
+        }
+    }
+
+    private static void Disconnect(Link link, bool isSilent)
+    {
+        link.Incoming?.Close(isSilent);
+        link.Incoming = null;
+        link.Outgoing?.Close(isSilent);
+    }
+
+    private Link LinkTo(Member peer) => _links.GetValueOrDefault(peer.Id)
+        ?? (_links[peer.Id] = new Link(peer, new Backoff(_process.Limits.RedialMinMs, _process.Limits.RedialMaxMs, () => _random.Below(1000) / 1000.0)));
+
+    private void Maintain(Link link)
+    {
+        if (link.Incoming is { } incoming && HasEnded(incoming, isReset: !incoming.IsSilent))
+        {
+            incoming.Close(isSilent: false);
+            link.Incoming = null;
+        }
+
+        // A machine that has lost power resets the connection once it is back, and receives a keep-alive.
+        if (link.Outgoing is { } outgoing && HasEnded(outgoing, isReset: !outgoing.IsSilent || outgoing.To.Process is not null))
+        {
+            outgoing.Close(isSilent: false);
+            link.Outgoing = null;
+            Array.ForEach(Enum.GetValues<PeerChannel>(), channel => _process.StartedReplica.PeerLost(link.Peer.Id, channel));
+        }
+
+        if (link.Outgoing is { IsClosed: false } open && _run.Reaches(Node, open.To))
+        {
+            open.AliveMs = _run.Events.NowMs;
+        }
+
+        if (link.Outgoing is null && _run.Events.NowMs >= link.NextDialMs)
+        {
+            IReadOnlyList<string> addresses = _peers.AddressesOf(link.Peer);
+            string address = addresses[link.Failures % addresses.Count];
+            if (!TryDial(link, address))
+            {
+                link.Failures++;
+                link.NextDialMs = _run.Events.NowMs + link.Backoff.Next() + (_run.IsSilent(Node, address) ? _process.Limits.ConnectTimeoutMs : 0);
+            }
+        }
+    }
+
+    private bool HasEnded(Connection connection, bool isReset) => _run.Events.NowMs - connection.AliveMs > _process.Limits.SilenceTimeoutMs
+        || (connection.IsClosed && isReset && _run.Reaches(connection.From, connection.To));
+
+    private bool TryDial(Link link, string address)
+    {
+        HandshakeRequest request = HandshakeRules.CreateRequest(Self, link.Peer, PeerChannel.Control);
+        if (Ask(request, address) is not var (asked, response))
+        {
+            return false;
+        }
+
+        Connection connection = new(Node, asked.Node) { AliveMs = _run.Events.NowMs };
+        asked.Transport!.Serve(connection, new Member(Self.Id, Self.Name, Self.PeerAddress, Self.ClientAddress));
+        try
+        {
+            Admit(link.Peer.Id, new PeerProcess(response.Incarnation, address), address);
+        }
+        catch (HandshakeException)
+        {
+            connection.Close(isSilent: false);
+            return false;
+        }
+
+        if (_peers.NoteResponse(link.Peer.Id, response))
+        {
+            _process.StartedReplica.PeerDown(link.Peer.Id);
+        }
+
+        link.Outgoing = connection;
+        link.Backoff.Reset();
+        Array.ForEach(Enum.GetValues<PeerChannel>(), channel => _process.StartedReplica.PeerConnected(link.Peer.Id, channel));
+        return true;
+    }
+
+    private void Serve(Connection connection, Member caller)
+    {
+        Link link = LinkTo(caller);
+        link.Incoming?.Close(isSilent: false);
+        link.Incoming = connection;
+        link.NextDialMs = 0;
+        _peers.NoteCaller(caller);
+    }
+
+    private PeerProcess? FindProcess(Member member, string address) =>
+        Ask(HandshakeRules.CreateRequest(Self, member, default) with { Channel = HandshakeChannel.Probe }, address) is var (_, response)
+            ? new PeerProcess(response.Incarnation, response.PeerAddress) : null;
+
+    /// <returns>Null if nobody responds, or another node does, or the request is refused.</returns>
+    private (NodeProcess Asked, HandshakeResponse Response)? Ask(HandshakeRequest request, string address)
+    {
+        if (_run.ResponderAt(Node, address) is not { } asked)
+        {
+            return null;
+        }
+
+        try
+        {
+            HandshakeResponse response = asked.Welcome(request, Node);
+            HandshakeRules.CheckResponse(response, request);
+            return (asked, response);
+        }
+        catch (HandshakeException)
+        {
+            return null;
+        }
+    }
+
+    private sealed class Link(Member peer, Backoff backoff)
+    {
+        public Member Peer { get; set; } = peer;
+
+        public Backoff Backoff => backoff;
+
+        public Connection? Outgoing { get; set; }
+
+        public Connection? Incoming { get; set; }
+
+        /// <summary>Selects the next address to dial.</summary>
+        public int Failures { get; set; }
+
+        public long NextDialMs { get; set; }
+    }
+
+    private sealed class Connection(DeployedNode from, DeployedNode to)
+    {
+        public DeployedNode From => from;
+
+        public DeployedNode To => to;
+
+        /// <summary>When the last keep-alive arrived.</summary>
+        public long AliveMs { get; set; }
+
+        public bool IsClosed { get; private set; }
+
+        /// <summary>True if the side that closed the connection told the other side nothing.</summary>
+        public bool IsSilent { get; private set; }
+
+        public void Close(bool isSilent) => (IsClosed, IsSilent) = (true, IsClosed ? IsSilent : isSilent);
+    }
+}
