@@ -38,7 +38,7 @@ public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, B
 public sealed class DataDirectory : IDisposable
 {
     /// <summary>The name of the file that <see cref="MarkAsOlderCopy"/> creates.</summary>
-    internal const string OlderCopyName = "older-copy";
+    public const string OlderCopyName = "older-copy";
 
     private const string LockName = "LOCK";
     private const string InstanceName = "instance";
@@ -108,7 +108,7 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The directory that receives the old contents during a replacement. The directory's name contains the new cluster's id.</summary>
     public string ArchivePath(ClusterId replacement) => DirectoryReplacement.ArchivePath(Path, replacement);
 
-    /// <summary>Records durably that the log lacks entries that this node has acknowledged. The marker is an empty file, so it needs no data block on a full
+    /// <summary>Records durably that this directory does not have the member's latest state. The marker is an empty file, so it needs no data block on a full
     /// disk.</summary>
     /// <exception cref="StorageIoException">The marker may not have reached the disk.</exception>
     public void MarkAsOlderCopy()

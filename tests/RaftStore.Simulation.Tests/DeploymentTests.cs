@@ -11,9 +11,17 @@ public sealed class DeploymentTests
     [InlineData(93)]
     public void Run_Repeated_HoldsAndGivesSameTrace(int seed) => Assert.Equal(Run(seed), Run(seed));
 
-    // Each other member had joined since its last start, and so refused initial members. A replaced node with --cluster waited for them forever.
+    // A node refused initial members from its join until its next start. If all members had joined, a replaced node with --cluster waited for them forever.
+    // In this seed, four empty nodes join a restored one.
     [Fact]
-    public void Seed168_AllOthersHaveJoined_ReplacedNodeJoinsToo() => Assert.Null(Record.Exception(() => Run(168)));
+    public void Seed93_NodesHaveJustJoined_RespondToInitialMembers()
+    {
+        DeploymentRun run = new(seed: 93, listener: null);
+        run.Run(faultyMs: 0);
+
+        Assert.Contains(run.Originals, node => node.Machine.Identity!.Instance != 0);
+        Assert.All(run.Originals, node => Assert.True(node.Process!.Bootstrap is not null, $"{node} refuses initial members"));
+    }
 
     private static string Run(int seed)
     {

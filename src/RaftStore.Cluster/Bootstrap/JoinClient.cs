@@ -79,7 +79,7 @@ internal sealed class JoinClient(ServerSettings settings, ulong instance, Func<I
                 throw new DataDirectoryException(settings.DataPath, -1, $"the cluster refuses to add {settings.Name}: {reason.TrimEnd('.')} (says {url})");
             }
 
-            Note($"{url}: {reason}");
+            Note($"{url}: {reason}{(status == HttpStatusCode.Unauthorized ? " Give this node --join-token-file." : "")}");
         }
         catch (Exception exception) when (exception is HttpRequestException or SocketException or JsonException or FormatException
             || (exception is OperationCanceledException && !_stop.IsCancellationRequested))

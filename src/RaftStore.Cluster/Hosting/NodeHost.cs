@@ -324,7 +324,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 + "another directory");
         }
 
-        OlderCopyGuard.Check(directory);
+        OlderCopyGuard.Check(directory, _settings);
         if (_settings.IsReadReplica && !identity.IsReadReplica)
         {
             throw new DataDirectoryException(directory.Path, -1, $"{identity.Name} did not join as a read replica, and cannot become one",
@@ -401,7 +401,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
             return;
         }
 
-        Exception failure = exception is LostEntriesException lost ? OlderCopyGuard.Refuse(_directory!, lost) : exception;
+        Exception failure = OlderCopyGuard.Shows(exception) ? OlderCopyGuard.Refuse(_directory!, _settings, exception) : exception;
         try
         {
             _failed.Cancel();

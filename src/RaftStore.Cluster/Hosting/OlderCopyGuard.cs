@@ -1,25 +1,31 @@
+using RaftStore.Cluster.Settings;
+using RaftStore.Node.Messages;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Keeps a node from running with a directory that has lost acknowledged entries.</summary>
+/// <summary>Keeps a node from running with a directory that does not have the member's latest state. The finding is stored in that directory, because the
+/// others cannot repeat it: a new leader does not know what the node had acknowledged, and a member that has restarted does not know which process was
+/// first.</summary>
 internal static class OlderCopyGuard
 {
     /// <summary>Checks a directory before its node starts.</summary>
     /// <exception cref="DataDirectoryException">An earlier run has refused the directory.</exception>
-    public static void Check(DataDirectory directory)
+    public static void Check(DataDirectory directory, ServerSettings settings)
     {
         if (directory is { Identity: not null, IsOlderCopy: true })
         {
-            throw Describe(directory, "an earlier run found that the log lacks entries that this node had acknowledged");
+            throw Describe(settings, "an earlier run lacked entries that it had acknowledged, or was refused as a member's second process");
         }
     }
 
-    /// <summary>Marks the directory, because only the current leader can notice the lost entries. Under the next leader, the node would start and vote. A read
-    /// replica never votes, so it may try again.</summary>
+    /// <summary>True if a fatal error shows that the directory is an older copy: it lacks acknowledged entries, or its original still runs.</summary>
+    public static bool Shows(Exception failure) => failure is LostEntriesException or HandshakeException { Refusal: HandshakeRefusal.Duplicate };
+
+    /// <summary>Marks the directory. A read replica never votes, so it may try again.</summary>
     /// <returns>The error with which the node exits.</returns>
-    public static DataDirectoryException Refuse(DataDirectory directory, LostEntriesException lost)
+    public static DataDirectoryException Refuse(DataDirectory directory, ServerSettings settings, Exception finding)
     {
         try
         {
@@ -28,16 +34,17 @@ internal static class OlderCopyGuard
                 directory.MarkAsOlderCopy();
             }
 
-            return Describe(directory, lost.Message);
+            return Describe(settings, finding.Message);
         }
         catch (StorageIoException failure)
         {
-            return Describe(directory, $"{lost.Message} (the next start may not notice this, because {failure.Message})");
+            return Describe(settings, $"{finding.Message} (the next start may not notice this, because {failure.Message})");
         }
     }
 
-    private static DataDirectoryException Describe(DataDirectory directory, string finding) => new(
-        directory.Path, -1, $"{finding}: the directory was restored from an older copy, or its disk lost data that it had confirmed",
-        $"The node may also have forgotten its votes, so {directory.Identity?.Name} must not run with this directory. Replace the node (kvctl member "
-            + $"replace {directory.Identity?.Name}), or restore the latest state of the directory");
+    private static DataDirectoryException Describe(ServerSettings settings, string finding) => new(
+        settings.DataPath, -1, $"{finding}: the directory is a clone or an older copy, or its disk lost data that it had confirmed",
+        $"The node may have forgotten its votes, so {settings.Name} must not run with this directory. Delete a clone. Otherwise run kvctl member replace "
+            + $"{settings.Name} --peer {settings.PeerAdvertise}, and start the node with an empty directory. If you put the member's latest state here, "
+            + $"delete the file {DataDirectory.OlderCopyName}");
 }

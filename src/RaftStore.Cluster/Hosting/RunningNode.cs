@@ -92,6 +92,7 @@ internal sealed class RunningNode : IDisposable
             {
                 Disconnected = replica.PeerDisconnected,
                 Down = replica.PeerDown,
+                RefusedAsDuplicate = onFatal,
             };
             transport.Start(callbacks, replica.Status.Configuration);
             _ = Task.Run(() => running._statusLogger.RunAsync(onFatal));

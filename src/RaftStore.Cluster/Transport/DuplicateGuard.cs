@@ -11,8 +11,8 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
     /// <summary>How many refused processes are remembered: enough for several copies of a whole cluster.</summary>
     private const int MaxRefused = 64;
 
-    /// <summary>How long a duplicate is reported after its last attempt. A running duplicate tries again every few seconds.</summary>
-    private static readonly TimeSpan ReportPeriod = TimeSpan.FromSeconds(15);
+    /// <summary>How long a duplicate is reported after its last attempt. It exits once it is refused, and an operator needs time to look.</summary>
+    private static readonly TimeSpan ReportPeriod = TimeSpan.FromMinutes(5);
 
     private readonly Lock _gate = new();
     private readonly Dictionary<NodeId, PeerProcess> _accepted = [];
@@ -114,8 +114,8 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
 
         _refused.Add(new Refusal(member.Id, process, duplicate, time.GetTimestamp()));
         return new HandshakeException(
-            $"the process at {duplicate.RefusedAddress} claimed to be {member.Name} while {member.Name} ran at {duplicate.Address}. Stop it, because its "
-            + "data directory is a copy", HandshakeRefusal.Sender);
+            $"the process at {duplicate.RefusedAddress} claimed to be {member.Name} while {member.Name} ran at {duplicate.Address}",
+            HandshakeRefusal.Duplicate);
     }
 
     private sealed record Refusal(NodeId Member, PeerProcess Process, DuplicateProcess Peer, long Timestamp)

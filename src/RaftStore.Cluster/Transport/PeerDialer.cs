@@ -48,6 +48,11 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             socket.SendAll(HandshakeFrames.Encode(request), setting.Limits.HandshakeTimeoutMs);
             HandshakeResponse response = HandshakeFrames.ReadResponse(socket, setting.Limits.HandshakeTimeoutMs,
                 request.Channel == HandshakeChannel.Probe ? MemberCertificateCheck.MaxResponseBytes : HandshakeFrames.MaxRequestBytes);
+            if (response.Refusal == HandshakeRefusal.Duplicate)
+            {
+                setting.Events.RefusedAsDuplicate(HandshakeRules.ToException(response));
+            }
+
             HandshakeRules.CheckResponse(response, request);
             setting.Admit(peer.Id, new PeerProcess(response.Incarnation, address), socket.Remote);
             setting.Accepted(peer.Id, response);

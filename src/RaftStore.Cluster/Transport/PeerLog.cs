@@ -46,7 +46,7 @@ internal static partial class PeerLog
     public static partial void Down(ILogger log, string peer, NodeId peerId, string address);
 
     [LoggerMessage(2012, LogLevel.Error,
-        "Two processes run as {Peer} (id {PeerId}): at {Address} and at {RefusedAddress}. The second is refused until it restarts. Stop the one whose data "
-        + "directory is a copy. To copy a cluster, restore a backup")]
+        "Two processes run as {Peer} (id {PeerId}): at {Address} and at {RefusedAddress}. The second is refused, because its data directory "
+        + "is a copy. To copy a cluster, restore a backup")]
     public static partial void Duplicate(ILogger log, string peer, NodeId peerId, string address, string refusedAddress);
 }

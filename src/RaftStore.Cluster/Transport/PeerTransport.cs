@@ -446,6 +446,9 @@ internal sealed record PeerCallbacks(
     /// <summary>All connections from a member have ended. Must not block.</summary>
     public Action<NodeId> Disconnected { get; init; } = _ => { };
 
+    /// <summary>A member has refused this process, because another one runs under its identity. This is fatal. Must not wait for the transport.</summary>
+    public Action<HandshakeException> RefusedAsDuplicate { get; init; } = _ => { };
+
     /// <summary>A member's process has probably ended: it was disconnected and failed a probe, or a new process has replaced it. Must not block.</summary>
     public Action<NodeId> Down { get; init; } = _ => { };
 }

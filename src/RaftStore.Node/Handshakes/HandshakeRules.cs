@@ -127,8 +127,7 @@ public static class HandshakeRules
     {
         if (response.Refusal != HandshakeRefusal.None)
         {
-            string reason = response.Reason.Length <= MaxReasonLength ? response.Reason : "";
-            throw new HandshakeException($"refused ({response.Refusal}): {reason}", response.Refusal);
+            throw ToException(response);
         }
 
         bool isExpected = string.Equals(response.Name, request.TargetName, StringComparison.Ordinal)
@@ -144,6 +143,10 @@ public static class HandshakeRules
             throw new HandshakeException($"{response.Name} responded with version {response.Version} of the peer protocol, which was not offered");
         }
     }
+
+    /// <summary>Describes a refusal from a peer.</summary>
+    public static HandshakeException ToException(HandshakeResponse refusal) =>
+        new($"refused ({refusal.Refusal}): {(refusal.Reason.Length <= MaxReasonLength ? refusal.Reason : "")}", refusal.Refusal);
 
     /// <summary>Maps the channel of a member's handshake request to the transport's channel.</summary>
     public static PeerChannel ToChannel(HandshakeChannel channel) => channel switch

@@ -121,7 +121,7 @@ public enum HandshakeRefusal
     /// <summary>The acceptor is not the node that the sender wants to reach.</summary>
     Target = 4,
 
-    /// <summary>The sender is not a member, its name does not match its member id, or another process runs as that member.</summary>
+    /// <summary>The sender is not a member, or its name does not match its member id.</summary>
     Sender = 5,
 
     /// <summary>The acceptor has not formed its cluster yet. Try again.</summary>
@@ -132,6 +132,9 @@ public enum HandshakeRefusal
 
     /// <summary>The sender was removed from the cluster, by a committed entry.</summary>
     Removed = 8,
+
+    /// <summary>Another process runs as the sender's member, so the sender's directory is a copy. The sender must stop for good.</summary>
+    Duplicate = 9,
 }
 
 /// <summary>How far a node has progressed in forming or joining a cluster, as reported in response to a probe.</summary>

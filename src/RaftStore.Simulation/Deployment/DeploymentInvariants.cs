@@ -34,19 +34,17 @@ internal sealed class DeploymentInvariants(DeploymentRun run)
     public void RollsBack(SimulatedMachine machine) =>
         _rolledBack[machine] = new LostState(machine.Replica!.Core.Term, machine.Replica.Core.LastEntry.Index, VoteAtStart: default);
 
-    /// <summary>Called when a node has found that its log lacks entries.</summary>
-    public void Refused(DeployedNode node, LostEntriesException finding)
+    /// <summary>Called when a node has learned that its directory is an older copy.</summary>
+    public void Refused(DeployedNode node, Exception finding)
     {
         SimAssert.That(node.IsCopy || _rolledBack.ContainsKey(node.Machine), $"{node} stops although nobody touched its disk: {finding.Message}");
         _refused.Add(node.Machine);
         run.Coverage.Hit("rolled-back disk refused", node.IsCopy ? 0 : 1);
     }
 
-    public bool IsRefused(DeployedNode node) => _refused.Contains(node.Machine);
-
     public void Started(DeployedNode node)
     {
-        SimAssert.That(!IsRefused(node), $"{node} runs with a directory that was refused as an older copy");
+        SimAssert.That(!_refused.Contains(node.Machine), $"{node} runs with a directory that was refused as an older copy");
         if (_rolledBack.TryGetValue(node.Machine, out LostState lost))
         {
             _rolledBack[node.Machine] = lost with { VoteAtStart = node.Machine.Replica!.Core.HardState };

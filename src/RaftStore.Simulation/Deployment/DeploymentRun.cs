@@ -85,6 +85,16 @@ internal sealed class DeploymentRun : SimulatedWorld
         }
     }
 
+    /// <summary>Called when a node has learned that its directory is an older copy.</summary>
+    public void OnRefused(DeployedNode node, Exception finding)
+    {
+        Rules.Refused(node, finding);
+        if (!node.IsCopy)
+        {
+            _nemesis.ReplaceLater(node, node.Machine);
+        }
+    }
+
     public bool Reaches(DeployedNode from, DeployedNode to) => !Network.IsCut(from.Key, to.Key);
 
     /// <summary>True if a connection to the address times out. If only the process is down, the connection is refused at once.</summary>
@@ -110,12 +120,7 @@ internal sealed class DeploymentRun : SimulatedWorld
         }
         catch (LostEntriesException lost)
         {
-            Rules.Refused(node, lost);
             node.Process!.Fail(lost);
-            if (!node.IsCopy)
-            {
-                _nemesis.ReplaceLater(node, machine);
-            }
         }
         catch (RaftInvariantException broken) when (node.IsCopy)
         {

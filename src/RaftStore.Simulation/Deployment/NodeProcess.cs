@@ -70,7 +70,7 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         try
         {
             _directory = DataDirectory.Open(Node.Machine.Disk, SimulatedMachine.DataPath);
-            OlderCopyGuard.Check(_directory);
+            OlderCopyGuard.Check(_directory, _settings);
             PeerNetwork peers = new(Limits, new PeerSockets(new PeerCounterCollector()), this) { Incarnation = Incarnation };
             Configuration initialMembers = InitialCluster.Create(_settings.InitialMembers.Select(member => (member.Name, member.PeerAddress)));
             _bootstrapper = new Bootstrapper(
@@ -130,7 +130,13 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
 
     public override void Fail(Exception exception)
     {
-        if ((exception is LostEntriesException lost ? OlderCopyGuard.Refuse(_directory!, lost) : exception) is DataDirectoryException refusal)
+        if (OlderCopyGuard.Shows(exception))
+        {
+            _run.OnRefused(Node, exception);
+            exception = OlderCopyGuard.Refuse(_directory!, _settings, exception);
+        }
+
+        if (exception is DataDirectoryException refusal)
         {
             Node.Restart($"exit code 3: {refusal.Message}");
         }

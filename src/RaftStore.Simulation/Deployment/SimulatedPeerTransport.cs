@@ -82,7 +82,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
                 _duplicates.Admit(link.Peer, process, remote, contact);
             }
         }
-        catch (HandshakeException refusal) when (refusal.Refusal == HandshakeRefusal.Sender)
+        catch (HandshakeException refusal) when (refusal.Refusal == HandshakeRefusal.Duplicate)
         {
             _run.Rules.RefusedAsDuplicate(_process, process.Incarnation);
             throw;
@@ -205,8 +205,13 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
             HandshakeRules.CheckResponse(response, request);
             return (asked, response);
         }
-        catch (HandshakeException)
+        catch (HandshakeException refusal)
         {
+            if (refusal.Refusal == HandshakeRefusal.Duplicate)
+            {
+                Node.Machine.Schedule(1, () => _process.Fail(refusal));
+            }
+
             return null;
         }
     }

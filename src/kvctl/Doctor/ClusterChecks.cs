@@ -229,9 +229,11 @@ internal static class ClusterChecks
         static bool Lacks(MemberRow one, MemberRow other) => one.Status?.DisconnectedPeers?.Contains(other.Name) == true;
     }
 
-    private static IEnumerable<Finding> Duplicates(ClusterView view) => view.Rows.SelectMany(row => row.Status?.DuplicatePeers ?? []).Distinct()
-        .Select(duplicate => Finding.Error($"Two processes run as {duplicate.Name}: at {duplicate.Address}, and at {duplicate.RefusedAddress} (refused).",
-            "Stop the one whose data directory is a copy. See 'A copy of a node runs' in docs/operations.md.", duplicate.Name));
+    private static IEnumerable<Finding> Duplicates(ClusterView view) => view.Rows
+        .SelectMany(row => row.Status?.DuplicatePeers ?? [], (row, peer) => (row.Name, Peer: peer)).GroupBy(one => one.Peer, one => one.Name)
+        .Select(by => Finding.Error(
+            $"Two processes ran as {by.Key.Name}: at {by.Key.Address}, and at {by.Key.RefusedAddress} (refused by {string.Join(", ", by)}).",
+            "Delete the data directory that is a copy. See 'A copy of a node runs' in docs/operations.md.", by.Key.Name));
 
     private static Finding? Member(MemberRow row, ClusterView view, bool hasLeader)
     {
@@ -248,8 +250,10 @@ internal static class ClusterChecks
                 $"The read replica {silent}", $"The voters do not need it. Start it, or run kvctl member remove {replica.Id}.", name),
             { Status: null, Member: { Role: "learner" } learner } => Finding.Error(
                 silent, $"Start it, and read its log. If its data is lost or you do not need it, run kvctl member remove {learner.Id}.", name),
+            { Status: null, Address: { } address } when view.Rows.FirstOrDefault(other => other.Status is not null && other.Address == address) is { } moved =>
+                Finding.Error($"{name} does not respond, and {moved.Name} has moved to its address.", $"Start {name} at another address.", name),
             { Status: null, Member: { } voter } => Finding.Error(
-                silent, $"Start it, and read its log. If its data is lost, run kvctl member replace {name} --peer {voter.Peer}.", name),
+                silent, $"Start it, and read its log. If its data is lost, or is refused as an older copy, run kvctl member replace {name} --peer {voter.Peer}.", name),
             { Status.Phase: "quarantined" } => null,
             { Status.Phase: { } phase and not "running" } => Finding.Warning(
                 $"{name} is {phase}{(row.Status.Detail is { Length: > 0 } detail ? $": {detail}" : "")}.", "Wait. If this lasts, read its log.", name),

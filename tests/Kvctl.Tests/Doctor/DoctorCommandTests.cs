@@ -21,8 +21,12 @@ public sealed class DoctorCommandTests : IDisposable
         ["error members: The commit index stands still"] = cluster => cluster.Every = status => status with { CommitStalled = true },
         ["error members: n2 responds to the leader's heartbeats"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { Stalled = true } : one,
         ["warning members: The link between n2 and n3 is cut"] = Second(status => status with { DisconnectedPeers = ["n3"] }),
-        ["error members: Two processes run as n3: at a:1, and at b:1"] = Second(status => status with { DuplicatePeers = [new("n3", "a:1", "b:1")] }),
+        ["error members: Two processes ran as n3: at a:1, and at b:1"] = Second(status => status with { DuplicatePeers = [new("n3", "a:1", "b:1")] }),
         ["warning members: n2 does not respond: a different node is at"] = Second(status => status with { ClusterId = "000000000000000d" }),
+        ["error members: n3 does not respond, and n2 has moved to its address"] = cluster => cluster.Whole = whole => whole with
+        {
+            Members = [.. whole.Members.Select(one => one.Id == "3" ? one with { Client = whole.Members[1].Client, Healthy = false } : one)],
+        },
         ["warning members: A cluster of 2 voters survives 0"] = cluster => cluster.Listed = one => one.Id == "3" ? one with { Role = "learner" } : one,
         ["warning zones: The cluster has not recorded the --zone"] = Second(status => status with { Zone = "b" }),
         ["warning zones: Not a."] = Zones("Not a.", new ZoneStatus("a", 3, SurvivesLoss: false)),

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Daemon;
@@ -101,6 +102,39 @@ public sealed class NodeHostTests
         await Eventually.HoldsAsync("the list has the new addresses", () => Task.FromResult(
             cluster["n1"].Members!.Voters.Select(member => member.PeerAddress).SequenceEqual(moved.Select(member => member.PeerAddress))));
         Assert.All(cluster.Names, name => Assert.Empty(cluster[name].DuplicatePeers));
+    }
+
+    // Defect: only the members' memory held the refusal. The clone kept dialling, and took over when they restarted.
+    [Fact]
+    public async Task Clone_RefusedWhileItsOriginalRuns_ExitsAndNeverStartsAgain()
+    {
+        await using HostCluster cluster = new(nodes: 2);
+        await cluster.StartAllAsync();
+        cluster.AwaitLeader();
+        await cluster.StopAsync("n2");
+        foreach (string file in Directory.GetFiles(cluster.PathOf("n2"), "*", SearchOption.AllDirectories))
+        {
+            string target = Path.Combine(cluster.PathOf("clone"), Path.GetRelativePath(cluster.PathOf("n2"), file));
+            Directory.CreateDirectory(Path.GetDirectoryName(target)!);
+            File.Copy(file, target);
+        }
+
+        Directory.CreateDirectory(Path.Combine(cluster.PathOf("clone"), "snapshots"));
+        await cluster.StartAsync("n2");
+        cluster.AwaitLeader();
+        string address = $"127.0.0.1:{Ports.Next()}";
+        ServerSettings settings = cluster.SettingsOf("n2") with { DataPath = cluster.PathOf("clone"), PeerListen = address, PeerAdvertise = address };
+        Exception? failure = null;
+        await using (NodeHost clone = new(settings, NullLoggerFactory.Instance, fatal => Volatile.Write(ref failure, fatal)))
+        {
+            await clone.StartAsync(CancellationToken.None);
+            await Eventually.HoldsAsync("the clone exits", () => Task.FromResult(Volatile.Read(ref failure) is not null));
+        }
+
+        Assert.Contains("claimed to be n2", Assert.IsType<DataDirectoryException>(failure).Message, StringComparison.Ordinal);
+        Assert.Null(cluster.EndOf("n2"));
+        await using NodeHost again = new(settings, NullLoggerFactory.Instance, _ => { });
+        await Assert.ThrowsAsync<DataDirectoryException>(() => again.StartAsync(CancellationToken.None));
     }
 
     [Fact]

@@ -37,13 +37,13 @@ public sealed class DuplicateGuardTests : IDisposable
         }
 
         PeerProcess copy = new((ulong)incarnation, address);
-        Assert.Equal(HandshakeRefusal.Sender, Admit(copy, knowsFirst ? PeerContact.Outgoing : PeerContact.None));
-        Assert.Equal(HandshakeRefusal.Sender, Admit(copy, PeerContact.Incoming));
+        Assert.Equal(HandshakeRefusal.Duplicate, Admit(copy, knowsFirst ? PeerContact.Outgoing : PeerContact.None));
+        Assert.Equal(HandshakeRefusal.Duplicate, Admit(copy, PeerContact.Incoming));
 
         Assert.Equal(new DuplicateProcess("n2", "a:1", named), Assert.Single(_guard.Recent));
         Assert.Contains($"at a:1 and at {named}", Assert.Single(_log.Lines), StringComparison.Ordinal);
         Assert.Equal((HandshakeRefusal.None, 0), (Admit(First), _disconnects));
-        _time.Advance(TimeSpan.FromMinutes(1));
+        _time.Advance(TimeSpan.FromHours(1));
         Assert.Empty(_guard.Recent);
     }
 
@@ -53,7 +53,7 @@ public sealed class DuplicateGuardTests : IDisposable
         Admit(Second);
         _respond = () => null;
 
-        Assert.Equal(HandshakeRefusal.Sender, Admit(Second));
+        Assert.Equal(HandshakeRefusal.Duplicate, Admit(Second));
         Assert.Equal(HandshakeRefusal.None, Admit(First with { Incarnation = 3 }));
     }
 
@@ -89,7 +89,7 @@ public sealed class DuplicateGuardTests : IDisposable
 
         // The first process was only frozen.
         _respond = () => Second;
-        Assert.Equal(HandshakeRefusal.Sender, Admit(First, PeerContact.Incoming));
+        Assert.Equal(HandshakeRefusal.Duplicate, Admit(First, PeerContact.Incoming));
     }
 
     [Fact]
