@@ -53,7 +53,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     private MembersView? _members;
     private Task? _stopping; // written under _gate
     private Task? _transfer; // under _gate
-    private int _hasFailed;
+    private Exception? _failure;
     private int _isRemoved;
 
     /// <summary>Prepares a node; touches neither disk nor network.</summary>
@@ -365,7 +365,13 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 return;
             }
 
-            Volatile.Write(ref _running, running);
+            // The node dials as soon as it runs, so it can be refused before Fail knows which node to halt.
+            Interlocked.Exchange(ref _running, running);
+            if (Volatile.Read(ref _failure) is { } early)
+            {
+                running.Halt(early);
+            }
+
             _bootstrapper.Enter(running.Transport);
             _started.SetResult(running.Replica);
         }
@@ -396,7 +402,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <inheritdoc/>
     public override void Fail(Exception exception)
     {
-        if (Interlocked.Exchange(ref _hasFailed, 1) != 0)
+        if (Interlocked.CompareExchange(ref _failure, exception, null) is not null)
         {
             return;
         }

@@ -20,6 +20,7 @@ internal sealed class PeerListener : IDisposable
     /// <summary>The connections in <see cref="_accepted"/> that are still in their handshake, the oldest first.</summary>
     private readonly List<PeerSocket> _handshaking = [];
     private readonly Socket _socket;
+    private readonly System.Net.IPEndPoint _bound;
     private readonly PeerAcceptor _acceptor;
     private readonly PeerLimits _limits;
     private readonly PeerSockets _sockets;
@@ -41,15 +42,17 @@ internal sealed class PeerListener : IDisposable
         _log = log;
         _onFatal = onFatal;
         _socket = Bind(address);
+        _bound = (System.Net.IPEndPoint)_socket.LocalEndPoint!;
         _thread = new Thread(Accept, maxStackSize: 256 << 10) { IsBackground = true, Name = "peer listener" };
     }
 
     /// <summary>The bound port. If port 0 was requested, this is the port that the system chose.</summary>
-    public int Port => ((System.Net.IPEndPoint)_socket.LocalEndPoint!).Port;
+    public int Port => _bound.Port;
 
     /// <summary>The bound address, as host:port.</summary>
-    public string Address => _socket.LocalEndPoint!.ToString()!;
+    public string Address => _bound.ToString();
 
+    /// <summary>Starts accepting connections, unless a fatal error has closed the port already.</summary>
     public void Start()
     {
         PeerLog.Listening(_log, Address);

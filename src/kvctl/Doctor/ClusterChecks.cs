@@ -253,7 +253,8 @@ internal static class ClusterChecks
             { Status: null, Address: { } address } when view.Rows.FirstOrDefault(other => other.Status is not null && other.Address == address) is { } moved =>
                 Finding.Error($"{name} does not respond, and {moved.Name} has moved to its address.", $"Start {name} at another address.", name),
             { Status: null, Member: { } voter } => Finding.Error(
-                silent, $"Start it, and read its log. If its data is lost, or is refused as an older copy, run kvctl member replace {name} --peer {voter.Peer}.", name),
+                silent,
+                $"Start it, and read its log. If its data is lost, or is refused as an older copy, run kvctl member replace {name} --peer {voter.Peer}.", name),
             { Status.Phase: "quarantined" } => null,
             { Status.Phase: { } phase and not "running" } => Finding.Warning(
                 $"{name} is {phase}{(row.Status.Detail is { Length: > 0 } detail ? $": {detail}" : "")}.", "Wait. If this lasts, read its log.", name),
