@@ -145,8 +145,7 @@ internal readonly struct AdmissionTicket(QueuedRequest? queued, ConcurrencyPermi
     /// <summary>Releases the call's seats. Call this exactly once.</summary>
     /// <param name="hasSucceeded">True if the write was applied or the read was confirmed.</param>
     /// <param name="extraCost">See <see cref="RequestCost.Extra"/>.</param>
-    public void End(bool hasSucceeded, long extraCost = 0) =>
-        (queued?.Seats ?? seats).Release(hasSucceeded, hasSucceeded ? Math.Max(unpaidCost, extraCost) : 0);
+    public void End(bool hasSucceeded, long extraCost = 0) => (queued?.Seats ?? seats).Release(hasSucceeded, Math.Max(unpaidCost, extraCost));
 }
 
 /// <summary>The result of <see cref="FairQueuing.NextTimeSlice"/>. Await it once. A <c>default</c> instance is already completed.</summary>

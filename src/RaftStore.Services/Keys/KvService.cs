@@ -278,7 +278,9 @@ internal sealed class KvService(
     private async ValueTask<ChangeOutcome> ProposeAsync(
         ServiceCallContext call, ReadOnlyMemory<byte> unguarded, long seats, int ranges, bool hasValues, ContinuationThread resumeOn)
     {
-        AdmissionTicket admission = fairness.Admit(call, seats + (ranges == 0 ? 0 : EstimateCost(unguarded)?.Writes ?? 0), unguarded.Length);
+        // Estimating very many ranges is work that must wait for its turn. They take all seats anyway.
+        seats += ranges is > 0 and <= KvTransaction.MaxOperations ? EstimateCost(unguarded)?.Writes ?? 0 : 0;
+        AdmissionTicket admission = fairness.Admit(call, seats, unguarded.Length);
         if (admission.Queued is not null)
         {
             // The wait in the queue counts towards the request's timeout.

@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using Grpc.Core;
+using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Leases;
@@ -95,9 +96,9 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         if (request.Keys)
         {
             view.Demand(lease);
-            await ReserveAsync(call, lease.KeyBytes + ((long)lease.Keys.Count * ItemBytes));
         }
 
+        using IDisposable? copying = await ReserveAsync(call, request.Keys ? lease.KeyBytes + ((long)lease.Keys.Count * ItemBytes) : 0);
         return new LeaseTimeToLiveResponse
         {
             Header = node.HeaderAt(view.Revision),
@@ -112,7 +113,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     public async Task<LeaseLeasesResponse> LeasesAsync(EtcdCall call, LeaseLeasesRequest request)
     {
         KvView view = await ReadAsync(call, new ReadConstraints(IsStale: node.Status.IsLeaderless));
-        await ReserveAsync(call, (long)view.Table<LeasesView>().LeaseCount * ItemBytes);
+        using IDisposable? copying = await ReserveAsync(call, (long)view.Table<LeasesView>().LeaseCount * ItemBytes);
         AccountPermissions permissions = view.Table<AuthView>().PermissionsOf(call.Service.Caller.Account);
         if (!permissions.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.MayBeReadBy(permissions)))
         {
@@ -140,17 +141,21 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     }
 
     /// <summary>Before a long list is copied: waits for its memory, and for a turn among the long reads.</summary>
-    private async Task ReserveAsync(EtcdCall call, long bytes)
+    /// <returns>The permit, which is needed only until the finished response gets its own; null for a short list.</returns>
+    private async ValueTask<IDisposable?> ReserveAsync(EtcdCall call, long bytes)
     {
-        if (bytes > MessageMemoryLimiter.FreeBytes && call.Http is { } http)
+        if (bytes <= MessageMemoryLimiter.FreeBytes || call.Http is not { } http)
         {
-            if (await store.Responses.HoldAsync(http, bytes) is { } refused)
-            {
-                throw EtcdErrors.OfMemory(refused);
-            }
-
-            await http.NextTimeSlice();
+            return null;
         }
+
+        if (await store.Responses.HoldAsync(http, bytes) is { } refused)
+        {
+            throw EtcdErrors.OfMemory(refused);
+        }
+
+        await http.NextTimeSlice();
+        return http.Features.Get<MemoryLimiter.Permit>();
     }
 
     private async Task<KvView> ReadAsync(EtcdCall call, ReadConstraints constraints = default)
