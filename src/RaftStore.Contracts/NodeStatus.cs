@@ -46,8 +46,11 @@ public sealed record NodeStatus(
     /// <summary>The names of the members that have no open connection to this node; absent if all are connected.</summary>
     public IReadOnlyList<string>? DisconnectedPeers { get; init; }
 
-    /// <summary>The second processes of members that this node has refused in the last 15 seconds; absent if there are none.</summary>
+    /// <summary>The second processes of members that this node has refused in the last five minutes; absent if there are none.</summary>
     public IReadOnlyList<DuplicatePeer>? DuplicatePeers { get; init; }
+
+    /// <summary>The names of the members that have exited because their data directories are older copies; absent if this node knows of none.</summary>
+    public IReadOnlyList<string>? OlderCopyPeers { get; init; }
 
     /// <summary>True while this node's automatic backups are failing; otherwise absent. <see cref="BackupStatus.LastError"/> has the reason.</summary>
     public bool? BackupsFailing { get; init; }

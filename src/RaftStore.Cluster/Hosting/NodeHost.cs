@@ -174,6 +174,11 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     /// <inheritdoc cref="DuplicateGuard.Recent"/>
     public IReadOnlyList<DuplicateProcess> DuplicatePeers => Running?.Transport.Duplicates.Recent ?? [];
 
+    /// <summary>The members that have told this node that their directories are refused as older copies, and have not connected since.</summary>
+    public IEnumerable<Member> OlderCopyPeers => Running is { } running
+        ? running.Replica.Status.Configuration.Members.Where(member => running.Transport.Duplicates.HasOlderCopy(member.Id))
+        : [];
+
     /// <inheritdoc/>
     protected override StartedNode? Started => Running?.Started;
 
@@ -324,6 +329,11 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
                 + "another directory");
         }
 
+        if (directory.IsOlderCopy)
+        {
+            ReportOlderCopy(identity);
+        }
+
         OlderCopyGuard.Check(directory, _settings);
         if (_settings.IsReadReplica && !identity.IsReadReplica)
         {
@@ -416,6 +426,10 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
 
             // Log a stack trace only for bugs. A storage error's message tells the operator what to do, and a stack trace would distract from it.
             NodeLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
+            if (exception is LostEntriesException && _directory?.Identity is { } identity)
+            {
+                ReportOlderCopy(identity);
+            }
         }
         catch (Exception secondary) when (secondary is OutOfMemoryException or AggregateException)
         {
@@ -423,6 +437,17 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
         }
 
         _onFatal(failure);
+    }
+
+    /// <summary>Tells the members why this node is down, so that <c>kvctl doctor</c> can say it. A refused log is not read, so before the node runs, only the
+    /// initial members and those in <c>--cluster</c> are known.</summary>
+    private void ReportOlderCopy(NodeIdentity identity)
+    {
+        PeerIdentity self = _self with { Cluster = identity.Cluster, Id = identity.Node, Incarnation = _network.Incarnation, HasOlderCopy = true };
+        IEnumerable<Member> others = (Replica?.Status.Configuration ?? identity.InitialMembers).Voters
+            .Concat(_settings.InitialMembers.Select(listed => new Member(NodeId.None, listed.Name, listed.PeerAddress, "")))
+            .Where(member => member.Name != identity.Name).DistinctBy(member => (member.Name, member.PeerAddress));
+        ProbeClient.TellAll(self, others, _network.Limits.ConnectTimeoutMs, _network.Sockets);
     }
 
     private void Stop(TimeSpan limit)

@@ -17,6 +17,9 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
     private readonly Lock _gate = new();
     private readonly Dictionary<NodeId, PeerProcess> _accepted = [];
 
+    /// <summary>The members that have exited because of their directories, with the incarnation that said so.</summary>
+    private readonly Dictionary<NodeId, ulong> _olderCopies = [];
+
     /// <summary>The refused processes, in the order of their last attempts.</summary>
     private readonly List<Refusal> _refused = [];
 
@@ -77,12 +80,36 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
         }
     }
 
+    /// <summary>Records that a member's directory is refused as an older copy, until another process of the member is accepted. A clone's directory is refused
+    /// too, so only the accepted process or its successor at the same address is believed.</summary>
+    public void NoteOlderCopy(Member member, PeerProcess sender, PeerContact contact)
+    {
+        lock (_gate)
+        {
+            PeerProcess accepted = AcceptedFor(member);
+            if (accepted.IsSame(sender) || (contact != PeerContact.Incoming && accepted.HasAddressOf(sender)))
+            {
+                _olderCopies[member.Id] = sender.Incarnation;
+            }
+        }
+    }
+
+    /// <summary>True if <see cref="NoteOlderCopy"/> has recorded the member.</summary>
+    public bool HasOlderCopy(NodeId member)
+    {
+        lock (_gate)
+        {
+            return _olderCopies.ContainsKey(member);
+        }
+    }
+
     /// <summary>Forgets a node that is no longer a member.</summary>
     public void Forget(NodeId member)
     {
         lock (_gate)
         {
             _accepted.Remove(member);
+            _olderCopies.Remove(member);
         }
     }
 
@@ -95,6 +122,12 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
         if (AcceptedFor(member).IsOtherIncarnation(newcomer))
         {
             disconnect(member.Id);
+        }
+
+        // A handshake of the exiting process may end after its report.
+        if (_olderCopies.TryGetValue(member.Id, out ulong exited) && exited != newcomer.Incarnation)
+        {
+            _olderCopies.Remove(member.Id);
         }
 
         _accepted[member.Id] = newcomer;

@@ -195,6 +195,11 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
 
         if (request.Channel == HandshakeChannel.Probe)
         {
+            if (request.HasOlderCopy && known is not null && request.ClusterId == transport!.Self.Cluster.Value)
+            {
+                transport.NoteOlderCopy(known.Id, new PeerProcess(request.Incarnation, request.PeerAddress));
+            }
+
             return response with { Members = known is null ? null : ConfigurationCodec.Encode(transport!.Newest) };
         }
 

@@ -138,6 +138,15 @@ internal sealed class PeerTransport : IPeerTransport, IMemberTransport, IDisposa
         }
     }
 
+    /// <summary>Records a peer's report that its directory is refused; see <see cref="DuplicateGuard.NoteOlderCopy"/>.</summary>
+    public void NoteOlderCopy(NodeId peer, PeerProcess sender)
+    {
+        if (Links.TryGetValue(peer, out PeerLink? link))
+        {
+            Duplicates.NoteOlderCopy(link.Peer, sender, link.Contact);
+        }
+    }
+
     /// <summary>Reads frames from an accepted connection until it ends. Blocks, so it runs on the connection's own thread.</summary>
     /// <returns>False if the sender is a non-member and the limit on non-members has been reached.</returns>
     public bool Serve(PeerSocket socket, Member from, PeerChannel channel)

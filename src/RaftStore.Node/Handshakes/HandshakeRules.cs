@@ -14,6 +14,9 @@ public sealed record PeerIdentity(ClusterId Cluster, NodeId Id, string Name, str
     /// <inheritdoc cref="HandshakeResponse.Incarnation"/>
     public ulong Incarnation { get; init; }
 
+    /// <inheritdoc cref="HandshakeRequest.HasOlderCopy"/>
+    public bool HasOlderCopy { get; init; }
+
     /// <summary>True if this node keeps connections to the member. Read replicas do not connect to each other.</summary>
     public bool ConnectsTo(Member member) => member.Id != Id && !(IsReadReplica && member.IsReadReplica);
 }
@@ -50,6 +53,7 @@ public static class HandshakeRules
         Channel = ToHandshakeChannel(channel),
         IsReadReplica = self.IsReadReplica,
         Incarnation = self.Incarnation,
+        HasOlderCopy = self.HasOlderCopy,
         ClientAddress = self.ClientAddress,
         PeerAddress = self.PeerAddress,
     };

@@ -57,6 +57,10 @@ public sealed record HandshakeRequest
     /// <summary>The sender's <see cref="HandshakeResponse.Incarnation"/>; 0 if the sender is an earlier build, or not a member yet.</summary>
     [ProtoMember(21, DataFormat = DataFormat.FixedSize)]
     public ulong Incarnation { get; init; }
+
+    /// <summary>True in a probe from a member that is exiting, because its directory is refused as an older copy. The acceptor only reports this.</summary>
+    [ProtoMember(22)]
+    public bool HasOlderCopy { get; init; }
 }
 
 /// <summary>What a connection is for.</summary>

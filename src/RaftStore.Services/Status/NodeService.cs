@@ -85,6 +85,9 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <inheritdoc cref="NodeHost.DuplicatePeers"/>
     public IReadOnlyList<DuplicateProcess> DuplicatePeers => host.DuplicatePeers;
 
+    /// <inheritdoc cref="NodeHost.OlderCopyPeers"/>
+    public IEnumerable<Member> OlderCopyPeers => host.OlderCopyPeers;
+
     /// <inheritdoc cref="NodeHost.Clients"/>
     public ActiveClientCounter Clients => host.Clients;
 

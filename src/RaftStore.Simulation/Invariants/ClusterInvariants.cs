@@ -34,7 +34,7 @@ internal sealed class ClusterInvariants
         _configurations = new ConfigurationInvariants(world, this);
 
         // The cost of a request is an estimate, and its entry also drops old history.
-        Model = new ModelInvariants(this) { Reference = world.Profile.Services is null ? null : new ReferenceStore(4 * ServiceProfile.MaxRequestCost) };
+        Model = new ModelInvariants(this) { Reference = world.Profile.Services is null ? null : new ReferenceStore(2 * ServiceProfile.MaxRequestCost) };
         _logs = new LogInvariants(this, _configurations, Model);
         _durability = new DurabilityInvariants(world, _configurations);
     }

@@ -235,6 +235,10 @@ internal static class ClusterChecks
             $"Two processes ran as {by.Key.Name}: at {by.Key.Address}, and at {by.Key.RefusedAddress} (refused by {string.Join(", ", by)}).",
             "Delete the data directory that is a copy. See 'A copy of a node runs' in docs/operations.md.", by.Key.Name));
 
+    /// <summary>A member that is down cannot be matched with its endpoint if nobody knows its client address. It is then reported only as a member.</summary>
+    private static bool CanSilentEndpointsBeMembers(ClusterView view) =>
+        view.Rows.Count(row => row is { Status: null, Member: null }) <= view.Rows.Count(row => row is { Status: null, Member: not null, Address: null });
+
     private static Finding? Member(MemberRow row, ClusterView view, bool hasLeader)
     {
         string name = row.Name ?? row.Address ?? "?";
@@ -243,6 +247,7 @@ internal static class ClusterChecks
         return row switch
         {
             _ when RequestErrors.IsCertificateExpired(row.Failure) => Finding.Error(silent, RequestErrors.RenewCertificate, row.Name),
+            { Status: null, Member: null } when CanSilentEndpointsBeMembers(view) => null,
             { Status: null, Member: null } => Finding.Warning(silent, "Start that node, or remove it from the endpoints."),
             { Status: null, Member.Healthy: true } => Finding.Warning(
                 $"{silent} The leader does reach it.", "Check its --advertise and its certificate for clients, and the network from here.", name),
@@ -250,6 +255,9 @@ internal static class ClusterChecks
                 $"The read replica {silent}", $"The voters do not need it. Start it, or run kvctl member remove {replica.Id}.", name),
             { Status: null, Member: { Role: "learner" } learner } => Finding.Error(
                 silent, $"Start it, and read its log. If its data is lost or you do not need it, run kvctl member remove {learner.Id}.", name),
+            { Status: null, Member: { } refused } when view.Rows.Any(other => other.Status?.OlderCopyPeers?.Contains(name) == true) => Finding.Error(
+                $"{name} is down, because its data directory was refused as an older copy.",
+                $"Run kvctl member replace {name} --peer {refused.Peer}, and start it with an empty directory.", name),
             { Status: null, Address: { } address } when view.Rows.FirstOrDefault(other => other.Status is not null && other.Address == address) is { } moved =>
                 Finding.Error($"{name} does not respond, and {moved.Name} has moved to its address.", $"Start {name} at another address.", name),
             { Status: null, Member: { } voter } => Finding.Error(

@@ -27,6 +27,12 @@ public sealed class DoctorCommandTests : IDisposable
         {
             Members = [.. whole.Members.Select(one => one.Id == "3" ? one with { Client = whole.Members[1].Client, Healthy = false } : one)],
         },
+        ["error members: n3 is down, because its data directory was refused as an older copy"] = cluster =>
+        {
+            cluster.Stop(3);
+            cluster.Listed = one => one.Id == "3" ? one with { Healthy = false } : one;
+            cluster.Second = status => status with { OlderCopyPeers = ["n3"] };
+        },
         ["warning members: A cluster of 2 voters survives 0"] = cluster => cluster.Listed = one => one.Id == "3" ? one with { Role = "learner" } : one,
         ["warning zones: The cluster has not recorded the --zone"] = Second(status => status with { Zone = "b" }),
         ["warning zones: Not a."] = Zones("Not a.", new ZoneStatus("a", 3, SurvivesLoss: false)),
@@ -126,6 +132,18 @@ public sealed class DoctorCommandTests : IDisposable
                 await stream.AuthenticateAsServerAsync(expired).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
+    }
+
+    [Fact]
+    public async Task Doctor_EndpointOfAMemberWithoutAddressIsDown_ReportsItOnce()
+    {
+        Uri[] endpoints = _cluster.Endpoints;
+        _cluster.Stop(3);
+        _cluster.Listed = one => one.Id == "3" ? one with { Client = null, Healthy = false } : one;
+
+        Shell.Ran ran = await Shell.RunAsync(endpoints, "doctor", "-o", "json");
+
+        Assert.StartsWith("error members: n3 does not respond", Assert.Single(ProblemsIn(ran)), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -32,6 +32,8 @@ internal sealed class FakeCluster : IDisposable
     /// <summary>More fields for every status, each with a leading comma.</summary>
     public string UnknownFields { get; set; } = "";
 
+    public Uri[] Endpoints => [.. _servers.Select(server => server.Endpoint)];
+
     public IEnumerable<ScriptedRequest> Requests => _servers.SelectMany(server => server.Requests);
 
     /// <summary>Hourly backups, the last of which has this age.</summary>

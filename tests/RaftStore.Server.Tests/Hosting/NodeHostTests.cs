@@ -6,6 +6,7 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Daemon;
 using RaftStore.Raft;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Storage;
 using RaftStore.Storage.Files;
 
 namespace RaftStore.Server.Tests.Hosting;
@@ -135,6 +136,29 @@ public sealed class NodeHostTests
         Assert.Null(cluster.EndOf("n2"));
         await using NodeHost again = new(settings, NullLoggerFactory.Instance, _ => { });
         await Assert.ThrowsAsync<DataDirectoryException>(() => again.StartAsync(CancellationToken.None));
+    }
+
+    // A report may time out, so the test repeats the start, as a supervisor does.
+    [Fact]
+    public async Task Directory_RefusedAtTheStart_IsReportedUntilTheMemberIsBack()
+    {
+        await using HostCluster cluster = new(nodes: 2);
+        await cluster.StartAllAsync();
+        cluster.AwaitLeader();
+        await cluster.StopAsync("n2");
+        string marker = Path.Combine(cluster.PathOf("n2"), DataDirectory.OlderCopyName);
+        await File.Create(marker).DisposeAsync();
+
+        await Eventually.HoldsAsync("n1 knows why n2 is down", async () =>
+        {
+            await using NodeHost refused = new(cluster.SettingsOf("n2"), NullLoggerFactory.Instance, _ => { });
+            await Assert.ThrowsAsync<DataDirectoryException>(() => refused.StartAsync(CancellationToken.None));
+            return cluster["n1"].OlderCopyPeers.Any(member => member.Name == "n2");
+        });
+
+        File.Delete(marker);
+        await cluster.StartAsync("n2");
+        await Eventually.HoldsAsync("n1 forgets it", () => Task.FromResult(!cluster["n1"].OlderCopyPeers.Any()));
     }
 
     [Fact]

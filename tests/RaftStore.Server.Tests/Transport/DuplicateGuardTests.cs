@@ -117,6 +117,30 @@ public sealed class DuplicateGuardTests : IDisposable
         Assert.Equal(0, _disconnects);
     }
 
+    [Fact]
+    public void OlderCopy_ReportedByAClone_IsIgnored()
+    {
+        Admit(First);
+
+        _guard.NoteOlderCopy(Listed, Second, PeerContact.None);
+        _guard.NoteOlderCopy(Listed, Second with { Address = First.Address }, PeerContact.Incoming);
+
+        Assert.False(_guard.HasOlderCopy(Listed.Id));
+    }
+
+    [Fact]
+    public void OlderCopy_ReportedByTheMember_LastsUntilAnotherProcessIsAccepted()
+    {
+        Admit(First);
+
+        _guard.NoteOlderCopy(Listed, First, PeerContact.Incoming);
+        Admit(First);
+        Assert.True(_guard.HasOlderCopy(Listed.Id));
+
+        Admit(First with { Incarnation = 3 });
+        Assert.False(_guard.HasOlderCopy(Listed.Id));
+    }
+
     private PeerProcess? Probe(Member member, string address)
     {
         _probes++;

@@ -164,6 +164,7 @@ internal sealed class ClusterEndpoints(
             DisconnectedPeers = host.DisconnectedPeers.Select(member => member.Name).ToArray() is { Length: > 0 } names ? names : null,
             DuplicatePeers = host.DuplicatePeers is { Count: > 0 } all
                 ? [.. all.Select(one => new DuplicatePeer(one.Name, one.Address, one.RefusedAddress))] : null,
+            OlderCopyPeers = host.OlderCopyPeers.Select(member => member.Name).ToArray() is { Length: > 0 } refused ? refused : null,
             BackupsFailing = backups?.Error is null ? null : true,
             Queued = showsTotals && QueuedClients() is { Length: > 0 } queued ? queued : null,
             DiskStuck = status.IsDiskStuck ? true : null,
