@@ -75,7 +75,7 @@ public sealed class HostileTests(ITestOutputHelper output)
             peaks = [.. peaks.Zip(nodes.Groups, (peak, group) => Math.Max(peak, group.AnonymousBytes >> 20))];
             if (clock.Elapsed >= nextReport)
             {
-                output.WriteLine($"{State()} The modest client: {modest}");
+                output.WriteLine($"{State()} Term {await TermAsync(nodes)}. The modest client: {modest}");
                 nextReport += TimeSpan.FromSeconds(15);
             }
         }
