@@ -24,6 +24,9 @@ internal sealed class MemoryMonitor : IDisposable
     /// <summary>The minimum time between forced garbage collections, as a multiple of the last collection's duration.</summary>
     private const int PauseFactor = 10;
 
+    /// <summary>A forced collection that stops the process for this long comes too close to the default election timeout.</summary>
+    private const int LongPauseMs = 200;
+
     private readonly Replica _replica;
     private readonly MemoryBudget _budget;
     private readonly IProcessTuning? _tuning;
@@ -32,6 +35,7 @@ internal sealed class MemoryMonitor : IDisposable
     private bool _isLow;
     private long _warnedQuotaBytes;
     private long _nextCollectionMs;
+    private long _lastPauseMs;
     private long _checkedBytes;
 
     // Two sizes measured after the last forced garbage collection: the resident memory outside the store, and the live heap.
@@ -104,11 +108,18 @@ internal sealed class MemoryMonitor : IDisposable
         long residentBytes = Environment.WorkingSet;
         _collectedBytes = Math.Min(_collectedBytes, residentBytes - storeBytes);
         bool hasGrown = residentBytes > _budget.TotalBytes / 4 * 3 && residentBytes - storeBytes > _collectedBytes + (_budget.TotalBytes / 32);
-        if ((hasGrown || (_isLow && Environment.TickCount64 >= _nextCollectionMs + 1000)) && Environment.TickCount64 >= _nextCollectionMs)
+        if (hasGrown && !_isLow && _lastPauseMs >= LongPauseMs && residentBytes < _budget.TotalBytes / 8 * 9)
+        {
+            // A background collection frees garbage for reuse, but returns little to the OS. So it may let the process exceed its budget by an eighth.
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+            _collectedBytes = residentBytes - storeBytes;
+        }
+        else if ((hasGrown || (_isLow && Environment.TickCount64 >= _nextCollectionMs + 1000)) && Environment.TickCount64 >= _nextCollectionMs)
         {
             Stopwatch pause = Stopwatch.StartNew();
             _tuning.CollectGarbage();
-            _nextCollectionMs = Environment.TickCount64 + (PauseFactor * pause.ElapsedMilliseconds);
+            _lastPauseMs = pause.ElapsedMilliseconds;
+            _nextCollectionMs = Environment.TickCount64 + (PauseFactor * _lastPauseMs);
             _collectedBytes = Environment.WorkingSet - _replica.StoreMemoryBytes;
             _liveHeapBytes = GC.GetTotalMemory(forceFullCollection: false);
         }
