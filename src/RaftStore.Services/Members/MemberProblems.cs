@@ -32,7 +32,7 @@ internal static class MemberProblems
             AdminResult.NotCaughtUp => new Problem(ProblemType.MemberConflict,
                 $"{who} does not respond or is too far behind. Wait until GET /v1/cluster shows that it has caught up."),
             AdminResult.TooSmall => new Problem(ProblemType.MemberConflict,
-                $"{who} has too little memory for the store. Restart it with more --max-memory. kvctl member promote --force promotes it anyway."),
+                $"{who} has too little memory for the store. Raise its --max-memory, or run kvctl member promote --force."),
             AdminResult.WouldLoseQuorum => new Problem(ProblemType.MemberConflict,
                 $"Without {who}, too few voters would respond, or only one of two would be left. ?force=true removes it anyway."),
             AdminResult.NoVoterLeft => new Problem(ProblemType.MemberConflict, $"{who} is the only voter, and a cluster needs at least one."),
