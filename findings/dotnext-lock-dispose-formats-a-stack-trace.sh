@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# DotNext.Threading 6.12.2: disposing of an AsyncExclusiveLock formats the caller's
-# whole stack trace as text, for an ObjectDisposedException. It does so even if the
-# lock was never used, and has no waiter to give the exception to. So a lock for each
-# request is cheap to create, but its Dispose costs more the deeper the caller is.
-# SemaphoreSlim allocates nothing there.
+# DotNext.Threading 6.12.2: disposing of an AsyncExclusiveLock formats the
+# caller's whole stack trace as text, for an ObjectDisposedException. It does so
+# even if the lock was never used, and has no waiter to give the exception to.
+# So a lock for each request is cheap to create, but its Dispose costs more the
+# deeper the caller is. SemaphoreSlim allocates nothing there.
 #
 # Seen: "lock: grows with the stack; SemaphoreSlim: 0 bytes".
 # Needs dotnet 10.

@@ -44,8 +44,8 @@ internal sealed class CostEstimator(VersionStore store, ChangeId asOf)
         long CostOf(PlannedOperation operation) => operation.Nested is { } nested ? Sum(nested, ofCompare, ofOperation) : ofOperation(operation.Command);
     }
 
-    /// <summary>The cost of a read of current keys. A long read may also pass the deleted keys between them, each of which has at least two old versions. But it
-    /// skips the leaves of the index that have no live key.</summary>
+    /// <summary>The cost of a read of current keys. A long read may also pass the deleted keys between them, each of which has at least two old versions.
+    /// But it skips the leaves of the index that have no live key.</summary>
     private static long ScanOf(long keys, long oldVersions) => keys + (Math.Min(oldVersions, keys * IndexNode.Capacity) / 2);
 
     private long DeletedBy(ReadOnlyMemory<byte> command) => CommandLayout.TryRead(command.Span, out DeleteRangeCommand delete) ? SizeOf(delete.Range).Keys : 0;
