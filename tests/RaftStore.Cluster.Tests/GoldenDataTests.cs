@@ -138,6 +138,10 @@ public sealed class GoldenDataTests : IDisposable
     public async Task Replay_OtherHashThanItsWriters_RefusesToStart()
     {
         Node.Start();
+
+        // The put must be the last entry. A new leader appends three of its own: its no-op, the rules and the quota.
+        await _cluster.AllReadyAsync();
+        await Eventually.HoldsAsync("the quota is set", async () => await TestCluster.StatusNumberAsync(Node, "appliedIndex") >= 3);
         await _cluster.PutAsync(Node, "k", "acknowledged");
         Assert.Equal(0, await Node.StopAsync());
         long index = RewriteLog(Node.DataPath, batches => [.. batches.SkipLast(1), WithCommand(batches[^1], PutCommand.Encode("k"u8, "judged otherwise"u8))]);
