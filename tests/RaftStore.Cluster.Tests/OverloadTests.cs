@@ -17,10 +17,10 @@ public sealed class OverloadTests
     [Fact]
     public async Task EndlessWrites_NothingCommits_AreShedWithoutAnElection()
     {
-        // Long elections, because this tests that heartbeats overtake the load and not how fast the machine is.
-        using TestCluster cluster = await TestCluster.StartAsync(
-            3, "--enable-fault-injection", "--request-timeout", "2m", "--heartbeat-interval", "200ms", "--election-timeout-min", "4s", "--election-timeout-max",
-                "5s");
+        // Long elections, because this tests that heartbeats overtake the load and not how fast the machine is. A small budget, because filling the
+        // default one takes most of the request timeout.
+        using TestCluster cluster = await TestCluster.StartAsync(3, "--enable-fault-injection", "--max-memory", "320MiB", "--request-timeout", "2m",
+            "--heartbeat-interval", "200ms", "--election-timeout-min", "4s", "--election-timeout-max", "5s");
         TestNode leader = await cluster.LeaderAsync();
         TestNode[] followers = [.. cluster.Nodes.Where(node => node != leader)];
         await cluster.PutAsync(leader, "before", "v");
