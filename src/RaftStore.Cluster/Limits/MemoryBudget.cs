@@ -9,7 +9,6 @@ internal sealed class MemoryBudget
     /// <summary>The shares follow the store's size in steps of this fraction of the total.</summary>
     private const int StoreSteps = 128;
 
-    private readonly MemoryPool _shared = new();
     private long _storeBytes;
     private long _maxValueBytes;
 
@@ -19,12 +18,12 @@ internal sealed class MemoryBudget
         (TotalBytes, Time) = (totalBytes, time);
 
         // A request is quickly sent again, and it cannot wait long for memory. So a stalled request gives way sooner than a stalled response.
-        Requests = new(time, _shared, stallTimeoutMs: 300) { ThresholdFactor = 7, Reserve = (1.0 / 8, 0), ServesNewestFirst = true, AllowsBursts = true };
-        Responses = new(time, _shared);
-        SendBuffers = new(time, _shared) { AllowsBursts = true };
+        Requests = new(time, SharedPool, stallTimeoutMs: 300) { ThresholdFactor = 7, Reserve = (1.0 / 8, 0), ServesNewestFirst = true, AllowsBursts = true };
+        Responses = new(time, SharedPool);
+        SendBuffers = new(time, SharedPool) { AllowsBursts = true };
 
         // A watch that holds changes from history may be waiting for its time slice, and not for its client.
-        Watches = new(time, _shared, stallTimeoutMs: 20_000);
+        Watches = new(time, SharedPool, stallTimeoutMs: 20_000);
 
         // Idle watches are never evicted, so a few greedy clients could otherwise keep out all others for good.
         Streams = new(time) { ThresholdFactor = 7, Reserve = (1.0 / 32, 64 << 10) };
@@ -87,6 +86,9 @@ internal sealed class MemoryBudget
     /// account, or an address. One client may use seven eighths of what the others leave free, because it is often the only one.</summary>
     public MemoryLimiter Streams { get; }
 
+    /// <summary>The memory for oversized permits and bursts, which all limiters but <see cref="Streams"/> share.</summary>
+    public MemoryPool SharedPool { get; } = new();
+
     private MemoryShares Shares => new(TotalBytes, Volatile.Read(ref _storeBytes), Volatile.Read(ref _maxValueBytes));
 
     /// <summary>Adjusts what clients may borrow to the store's size. Permits that are already granted stay valid. Call this from one thread only.</summary>
@@ -105,9 +107,9 @@ internal sealed class MemoryBudget
     private void Resize()
     {
         MemoryShares shares = Shares;
-        lock (_shared.Gate)
+        lock (SharedPool.Gate)
         {
-            _shared.CapacityBytes = shares.Shared;
+            SharedPool.CapacityBytes = shares.Shared;
         }
 
         Requests.Resize(shares.Requests, shares.MaxPermit);

@@ -45,6 +45,7 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
         Budget.ReportStore(Budget.MaxStoreBytes, Kv.HardLimits.MaxValueBytes);
         Budget.Streams.Resize(Budget.Streams.CapacityBytes / 3);
         Budget.Responses.Resize(Budget.Responses.CapacityBytes / _random.Between(1, 4), Budget.Responses.MaxPermitBytes);
+        Budget.SharedPool.CapacityBytes = Budget.Responses.CapacityBytes / 2;
         _limits = new ClientLimits(settings, clock);
         Permissions = new Authorizer(this);
         Authenticator = new Authenticator(this, Permissions, _passwords, settings);
