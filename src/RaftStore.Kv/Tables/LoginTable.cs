@@ -60,7 +60,7 @@ internal sealed class LoginTable : StateTable
         }
     }
 
-    /// <summary>Ends the least recently used login of a user, who must have one.</summary>
+    /// <summary>Ends the login that was issued or extended longest ago. The user must have one.</summary>
     internal void Evict(long account)
     {
         _evictions = new LoginEvictions(_evictions.Count + 1, account, CountOf(account));
