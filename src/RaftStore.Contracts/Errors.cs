@@ -29,6 +29,9 @@ public static class ErrorTypes
     /// <summary>409: the new member does not respond at its peer address. A retry may succeed.</summary>
     public const string MemberUnreachable = Prefix + "member-unreachable";
 
+    /// <summary>409: a time matches several revisions, because a leader's clock was wrong or the revisions have no time. The detail names them.</summary>
+    public const string TimeInDoubt = Prefix + "time-in-doubt";
+
     /// <summary>410: the revision has been compacted.</summary>
     public const string Compacted = Prefix + "compacted";
 

@@ -74,6 +74,10 @@ public enum KvStatus : byte
 
     /// <summary>The store already has <see cref="PrefixQuota.MaxCount"/> quotas; nothing changed.</summary>
     TooManyQuotas = 22,
+
+    /// <summary>The prefix of a revert has changed since its preview; nothing changed. <see cref="KvResult.Version"/> is reused for the revision of such a
+    /// change.</summary>
+    RangeChanged = 23,
 }
 
 /// <summary>A lease that was granted or renewed.</summary>
@@ -231,7 +235,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     private static bool TryRead(ref ReadOnlySpan<byte> source, int depthLeft, out KvResult result)
     {
         result = default;
-        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.TooManyQuotas || source[2] > 3 || source[3] > 1)
+        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.RangeChanged || source[2] > 3 || source[3] > 1)
         {
             return false;
         }

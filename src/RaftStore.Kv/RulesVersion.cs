@@ -16,9 +16,12 @@ public enum RulesVersion
     /// <summary>The leader can hold back the expiry of leases, and a user's logins follow the quota.</summary>
     V6 = 6,
 
+    /// <summary>Changes have a time and an author, and a prefix can be reverted.</summary>
+    V7 = 7,
+
     /// <summary>The oldest version that this build supports.</summary>
     Oldest = V5,
 
     /// <summary>The newest version that this build supports.</summary>
-    Latest = V6,
+    Latest = V7,
 }

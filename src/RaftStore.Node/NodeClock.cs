@@ -43,6 +43,10 @@ public sealed class NodeClock(TimeProvider? time = null)
         }
     }
 
+    /// <summary>The machine's time of day in milliseconds since 1970, minus <see cref="NowMs"/>. It is constant unless one of the clocks steps or
+    /// drifts.</summary>
+    public long TimeOfDayOffsetMs() => Time.GetUtcNow().ToUnixTimeMilliseconds() - NowMs;
+
     private static long MonotonicMs(TimeProvider time) => time.GetTimestamp() / (time.TimestampFrequency / 1000);
 
     /// <summary>A period during which the speed stays the same.</summary>

@@ -56,6 +56,10 @@ public sealed record NodeOptions
     /// <summary>The timers for <see cref="Runtime.Replica.WaitUntilAsync"/>. The event loop itself gets the time from its caller.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
+    /// <summary>Reads <see cref="NodeClock.TimeOfDayOffsetMs"/>. If null, this node as the leader does not give the time of day, which revisions need for their
+    /// times and authors.</summary>
+    public Func<long>? TimeOfDayOffsetMs { get; init; }
+
     /// <summary>Receives the node's measurements and spans; null to measure nothing.</summary>
     public INodeObserver? Observer { get; init; }
 }

@@ -81,7 +81,7 @@ internal sealed class RunningNode : IDisposable
             Replica? started = null;
             PeerTransport transport = new(self, () => Volatile.Read(ref started)?.Status.AppliedConfiguration ?? members,
                 addressesOf, network.Limits, network.Sockets, network.Log);
-            NodeOptions options = MakeOptions(settings, directory.Identity!, budget, dependencies.Observer);
+            NodeOptions options = MakeOptions(settings, directory.Identity!, budget, clock, dependencies.Observer);
             Replica replica = new(options, recovered.Start, faults?.Over(transport) ?? transport);
             Volatile.Write(ref started, replica);
             NodeRuntime runtime = new(replica, recovered.Start.Log, onFatal, clock, clients, dependencies.Tuning);
@@ -135,7 +135,7 @@ internal sealed class RunningNode : IDisposable
         _log.Dispose();
     }
 
-    private static NodeOptions MakeOptions(ServerSettings settings, NodeIdentity identity, MemoryBudget budget, INodeObserver? observer)
+    private static NodeOptions MakeOptions(ServerSettings settings, NodeIdentity identity, MemoryBudget budget, NodeClock clock, INodeObserver? observer)
     {
         Span<byte> seed = stackalloc byte[sizeof(ulong)];
         RandomNumberGenerator.Fill(seed);
@@ -155,6 +155,7 @@ internal sealed class RunningNode : IDisposable
             Cluster = identity.Cluster,
             Placement = new Placement(settings.Zone, settings.LeaderPriority),
             Observer = observer,
+            TimeOfDayOffsetMs = clock.TimeOfDayOffsetMs,
             SnapshotLogBytes = settings.SnapshotLogBytes,
             MaxInputBytes = budget.QueuedBytes,
             MemoryQuotaBytes = budget.QuotaBytes,

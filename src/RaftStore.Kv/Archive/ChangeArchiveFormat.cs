@@ -20,8 +20,8 @@ public sealed record ChangeArchiveHeader(long AfterRevision, long Revision, long
 ///   8  u32  format, 1
 ///  12  u32  records
 ///  16  i64  the fields of ChangeArchiveHeader, in their order
-///  64  the records of the settings, the users, the rules version and the quotas (without usage), as of the last change;
-///      then the changes, oldest first
+///  64  the records of the settings, the users, the rules version, the quotas (without usage) and the deleted accounts,
+///      as of the last change; then the changes, oldest first
 ///
 /// record
 ///   0  u32  the table's id
@@ -33,9 +33,10 @@ public sealed record ChangeArchiveHeader(long AfterRevision, long Revision, long
 ///   8  i64  time, in milliseconds since 1970
 ///  16  i64  version; 0 marks a deletion
 ///  24  i64  lease; 0 for none, and in a deletion
-///  32  u32  bytes of the key
+///  32  u32  bytes of the key; the top bit is set if an attribution follows
 ///  36  u32  bytes of the value
-///  40  only with a lease: its i64 time to live in milliseconds (0 if the lease has ended since), i64 kind and i64 owner
+///  40  only with an attribution: i64 the leader's time of day, i64 account
+///      only with a lease: its i64 time to live in milliseconds (0 if the lease has ended since), i64 kind and i64 owner
 ///      the key and the value
 /// </code>
 /// </remarks>
@@ -46,13 +47,17 @@ internal static class ChangeArchiveFormat
     internal const int RecordHeaderBytes = 8;
     internal const int ChangeBytes = 40;
     internal const int LeaseBytes = 24;
+    internal const uint AttributedFlag = 1U << 31;
 
     internal static ReadOnlySpan<byte> Magic => "RSKVCHGS"u8;
 
     /// <summary>The tables that are archived with the changes. All other tables are left out, because they change constantly and a restore does not need
     /// them.</summary>
     internal static TableView[] TablesOf(KvView view) =>
-        [view.Table<SettingsView>(), view.Table<AuthView>(), view.Table<RulesVersionView>(), view.Table<QuotasView>().WithoutUsage()];
+    [
+        view.Table<SettingsView>(), view.Table<AuthView>(), view.Table<RulesVersionView>(), view.Table<QuotasView>().WithoutUsage(),
+        view.Table<FormerAccountsView>(),
+    ];
 
     /// <summary>Packs two u32 fields into one i64 field.</summary>
     internal static long Pack(uint first, int second) => ((long)second << 32) | first;

@@ -5,7 +5,8 @@ namespace RaftStore.Kv.Archive;
 /// <summary>One archived change. The key and the value are valid until the next change is read.</summary>
 /// <param name="Version">The key's version; 0 for a deletion.</param>
 /// <param name="Lease">The key's lease, or null. The lease's TTL is 0 if the lease had already ended when the change was archived.</param>
-internal readonly record struct ArchivedChange(long Revision, long TimeMs, long Version, KvLease? Lease, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value);
+internal readonly record struct ArchivedChange(
+    long Revision, long TimeMs, long Version, KvLease? Lease, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, Attribution Attribution);
 
 /// <summary>Reads and validates the output of <see cref="ChangeArchiveWriter"/>, with one change in memory at a time. Not thread-safe.</summary>
 /// <remarks>Every member of this class throws <see cref="FormatException"/> if the bytes are not a valid list of changes.</remarks>
@@ -74,15 +75,17 @@ public sealed class ChangeArchiveReader
         (long revision, long timeMs) = (ChangeArchiveFormat.NumberAt(head, 0), ChangeArchiveFormat.NumberAt(head, 1));
         (long version, long leaseId) = (ChangeArchiveFormat.NumberAt(head, 2), ChangeArchiveFormat.NumberAt(head, 3));
         (uint keyBytes, uint valueBytes) = ChangeArchiveFormat.Unpack(ChangeArchiveFormat.NumberAt(head, 4));
+        (bool isAttributed, keyBytes) = (keyBytes >= ChangeArchiveFormat.AttributedFlag, keyBytes & ~ChangeArchiveFormat.AttributedFlag);
         if (revision < _revision || revision > Header.Revision || version < 0 || keyBytes is 0 or > HardLimits.MaxKeyBytes
             || valueBytes > HardLimits.MaxValueBytes)
         {
             throw Invalid($"A change is impossible: revision {revision}, version {version}, a key of {keyBytes} and a value of {valueBytes} bytes.");
         }
 
+        Attribution attribution = isAttributed ? Attribution.Read(Read(Attribution.EncodedBytes).Span) : default;
         KvLease? lease = leaseId == 0 ? null : ReadLease(leaseId);
         ReadOnlyMemory<byte> keyAndValue = Read((int)(keyBytes + valueBytes));
-        change = new ArchivedChange(revision, timeMs, version, lease, keyAndValue[..(int)keyBytes], keyAndValue[(int)keyBytes..]);
+        change = new ArchivedChange(revision, timeMs, version, lease, keyAndValue[..(int)keyBytes], keyAndValue[(int)keyBytes..], attribution);
         (_revision, _changesLeft) = (revision, _changesLeft - 1);
         return true;
     }

@@ -38,6 +38,9 @@ public sealed class ChangeArchiveReplayer
         (_store, _state, _lastRevision, _lastTimeMs) = (store, store.State, lastRevision, lastTimeMs);
         (AppliedIndex, _covered) = (_state.AppliedIndex, _state.Revision);
         _state.Tables.Get<LoginTable>().Clear();
+
+        // The replay does not advance cluster time, so the backup's clocks would misplace the replayed revisions.
+        _state.Clock.Clear();
         foreach (KvLease lease in store.Current.Table<LeasesView>().All)
         {
             _state.Locks.Remove(lease.Id);
@@ -143,6 +146,7 @@ public sealed class ChangeArchiveReplayer
             _state.Limits = changes.Tables.Get<SettingsTable>().Limits;
             _state.Rules = changes.Tables.Get<RulesVersionTable>().Version;
             _state.Auth.CopyFrom(changes.Tables.Get<AuthTable>());
+            _state.Tables.Get<FormerAccountTable>().CopyFrom(changes.Tables.Get<FormerAccountTable>());
             UseQuotas(changes.Tables.Get<QuotaTable>());
         }
     }
@@ -173,6 +177,7 @@ public sealed class ChangeArchiveReplayer
             throw Diverged($"revision {change.Revision} changes a key from version {live.Version} to version {change.Version}");
         }
 
+        _state.Attribution = change.Attribution;
         if (change.Version == 0)
         {
             _state.Delete(was);

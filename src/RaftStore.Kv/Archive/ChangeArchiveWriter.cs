@@ -65,8 +65,14 @@ public static class ChangeArchiveWriter
     private static void WriteChange(ArrayBufferWriter<byte> target, in KvItemSpan change, long timeMs, LeasesView leases)
     {
         long leaseId = change.Version == 0 ? 0 : change.Lease;
-        ChangeArchiveFormat.WriteNumbers(
-            target, change.ModRevision, timeMs, change.Version, leaseId, ChangeArchiveFormat.Pack((uint)change.Key.Length, change.ValueLength));
+        Attribution attribution = change.Stamp.Attribution;
+        uint keyBytes = (uint)change.Key.Length | (attribution.IsKnown ? ChangeArchiveFormat.AttributedFlag : 0);
+        ChangeArchiveFormat.WriteNumbers(target, change.ModRevision, timeMs, change.Version, leaseId, ChangeArchiveFormat.Pack(keyBytes, change.ValueLength));
+        if (attribution.IsKnown)
+        {
+            ChangeArchiveFormat.WriteNumbers(target, attribution.TimeMs, attribution.Account);
+        }
+
         if (leaseId != 0)
         {
             KvLease? lease = leases.Find(leaseId);

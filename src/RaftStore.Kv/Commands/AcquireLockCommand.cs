@@ -111,7 +111,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
         // A lock's queue is ordered by lease id, so the new claim needs a higher lease id than the last claim in the queue. Lease ids are normally derived from
         // the log index. The last claim's lease id can be higher than the derived id, because the store skips ids that clients have already taken.
         long lease = Math.Max(state.AppliedIndex * GrantLeaseCommand.IdsPerEntry, queue.LastLease + 1);
-        LockClaim added = new(Name, Owner, state.Leases.FreeIdFrom(lease), Ticket, Token: 0);
+        LockClaim added = new(Name, Owner, state.Leases.FreeIdFrom(lease), Ticket, Token: 0) { SinceMs = state.Attribution.TimeMs };
         if (!state.HasCapacityFor(added.StoredBytes + LeasesView.StoredBytesEach))
         {
             return entry.Unchanged(KvStatus.QuotaReached);

@@ -36,6 +36,7 @@ internal sealed class ApplyContext(KvState state)
     internal void SetCaller(long account)
     {
         state.Account = account;
+        state.Attribute(account);
         Permissions = state.Auth.Current.PermissionsOf(account);
     }
 

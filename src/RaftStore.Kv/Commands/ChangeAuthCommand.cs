@@ -120,7 +120,17 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
             entry.State.Tables.Get<LoginTable>().Clear();
         }
 
+        AuthView before = entry.State.Auth.Current;
         entry.State.Auth.Change(IsEnabled, Puts, Removals);
+        foreach (AuthRecordId id in entry.State.Rules >= RulesVersion.V7 ? Removals.Concat(Puts.Select(record => record.Id)) : [])
+        {
+            if (before.Content.GetValueOrDefault(id) is AuthAccount former
+                && (entry.State.Auth.Current.Content.GetValueOrDefault(id) as AuthAccount)?.Number != former.Number)
+            {
+                entry.State.Tables.Get<FormerAccountTable>().Add(former);
+            }
+        }
+
         return entry.Unchanged(KvStatus.Done);
     }
 }

@@ -27,6 +27,8 @@ internal static class CommandRegistry
         new CommandKind<UpgradeRulesCommand>(),
         new CommandKind<BumpRevisionCommand>(),
         new CommandKind<SetQuotaCommand>(),
+        new CommandKind<SetClockCommand>(),
+        new CommandKind<RevertCommand>(),
     ]);
 
     /// <summary>Validates a command. Returns the error, or null.</summary>

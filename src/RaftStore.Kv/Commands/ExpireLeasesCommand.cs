@@ -73,6 +73,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
     {
         KvState state = entry.State;
         state.Results.ForgetUpTo(state.ClusterTimeMs - IdempotentCommand.RememberedMs, MaxWork);
+        state.Attribute(Attribution.LeaseExpiry);
         if (state.Leases.Term == Term)
         {
             entry.ContinueWith(Expire(entry, Work, Math.Min(state.ClusterTimeMs, CutoffMs)));

@@ -47,6 +47,9 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
     private bool CountsKeys => limits.MaxRangeKeys != KvLimits.None;
 
+    /// <inheritdoc cref="MaxPutBytes"/>
+    internal static long PutBytesLimit(KvLimits limits) => Math.Max(MaxPutBytes, limits.EffectiveQuotaBytes / 16);
+
     /// <summary>Chooses the branch and checks it against the limits. The work is done lazily, so the caller can pause at each yield.</summary>
     /// <param name="chosen">A new object in which this method records the chosen branch.</param>
     internal IEnumerable Check(TransactionPlan plan, TransactionBranch chosen)
@@ -151,7 +154,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
         return !state.HasCapacityFor(_growthBytes) ? KvStatus.QuotaReached
             : !state.Leases.Allow(limits, state.Account, _moreLeases) ? KvStatus.TooManyLeases
-            : _putBytes > Math.Max(MaxPutBytes, limits.EffectiveQuotaBytes / 16) ? KvStatus.RangeTooLarge
+            : _putBytes > PutBytesLimit(limits) ? KvStatus.RangeTooLarge
             : KvStatus.Done;
     }
 

@@ -11,9 +11,6 @@ internal sealed class TransactionQuotaCheck(KvState state)
 {
     private static readonly Comparer<KeySizeChange> KeyOrder = Comparer<KeySizeChange>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
-    private static readonly Comparer<QuotaTable.QuotaUsageMeter> InnermostFirst =
-        Comparer<QuotaTable.QuotaUsageMeter>.Create((left, right) => right.Position - left.Position);
-
     /// <summary>The transaction's puts whose keys are covered by a prefix quota. A put is removed from this set if a later operation overwrites or deletes its
     /// key.</summary>
     private readonly SortedSet<KeySizeChange> _puts = new(KeyOrder);
@@ -62,7 +59,7 @@ internal sealed class TransactionQuotaCheck(KvState state)
     /// <see cref="Check"/> later subtracts the sizes of the deleted keys from this usage.</summary>
     private SortedDictionary<QuotaTable.QuotaUsageMeter, QuotaUsageDelta> GrowthOfPuts(RangeSet deleted)
     {
-        SortedDictionary<QuotaTable.QuotaUsageMeter, QuotaUsageDelta> sums = new(InnermostFirst);
+        SortedDictionary<QuotaTable.QuotaUsageMeter, QuotaUsageDelta> sums = new(QuotaTable.InnermostFirst);
         foreach (KeySizeChange put in _puts)
         {
             QuotaUsageDelta growth = QuotaUsageDelta.Of(deleted.Contains(put.Key.Span) ? 0 : put.BytesBefore, put.BytesAfter);

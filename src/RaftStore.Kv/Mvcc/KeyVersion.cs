@@ -27,7 +27,9 @@ internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparab
 /// <param name="Lease">The key's lease; 0 for none. In a tombstone: the lease whose expiry deleted the key.</param>
 /// <param name="ClusterTimeMs">Cluster time of the entry that created this version. Compaction uses this time to tell how old a revision is.</param>
 /// <param name="Ordinal">See <see cref="ChangeId"/>.</param>
-internal readonly record struct VersionMetadata(long CreateRevision, long ModRevision, long Version, long Lease, long ClusterTimeMs, int Ordinal = 0)
+/// <param name="Attribution">When the version was written, and by whom.</param>
+internal readonly record struct VersionMetadata(
+    long CreateRevision, long ModRevision, long Version, long Lease, long ClusterTimeMs, int Ordinal = 0, Attribution Attribution = default)
 {
     internal ChangeId Id => new(ModRevision, Ordinal);
 
@@ -42,6 +44,7 @@ internal readonly record struct VersionMetadata(long CreateRevision, long ModRev
 /// 0  u24  bytes of the key, 0 in a tombstone; the top bit is set if the value is compressed
 /// 3  u8   where the key begins
 /// 4  varints: mod revision, ordinal, cluster time, version, mod revision - create revision (0 in a tombstone), lease
+///    only with an attribution: u48 time of day, varint account + 1
 ///    the key and the value; in a tombstone, the i64 address of the version that it deletes
 /// </code>
 /// A tombstone shares the deleted version's key, so it is small even for a long key. A tombstone's memory is freed together with the version that it deletes.
@@ -50,7 +53,8 @@ internal readonly struct KeyVersion
 {
     private const int CompressedFlag = 1 << 23;
     private const int StampAt = 4;
-    private const int MaxHeaderBytes = StampAt + (6 * 10);
+    private const int TimeBytes = 6;
+    private const int MaxHeaderBytes = StampAt + (7 * 10) + TimeBytes;
 
     private readonly Arena _arena;
 
@@ -66,7 +70,17 @@ internal readonly struct KeyVersion
         long timeMs = ReadVarint(record, ref at);
         long version = ReadVarint(record, ref at);
         long age = ReadVarint(record, ref at);
-        Stamp = new VersionMetadata(version == 0 ? 0 : revision - age, revision, version, ReadVarint(record, ref at), timeMs, ordinal);
+        long lease = ReadVarint(record, ref at);
+        Attribution attribution = default;
+        if (at < record[3])
+        {
+            // The account and the key follow the time, so eight bytes can be read.
+            long timeOfDayMs = BinaryPrimitives.ReadInt64LittleEndian(record[at..]) & ((1L << (8 * TimeBytes)) - 1);
+            at += TimeBytes;
+            attribution = new Attribution(timeOfDayMs, unchecked(ReadVarint(record, ref at) - 1));
+        }
+
+        Stamp = new VersionMetadata(version == 0 ? 0 : revision - age, revision, version, lease, timeMs, ordinal, attribution);
     }
 
     internal long Address { get; }
@@ -147,13 +161,14 @@ internal readonly struct KeyVersion
         long age = stamp.IsTombstone ? 0 : stamp.ModRevision - stamp.CreateRevision;
         foreach (long number in (ReadOnlySpan<long>)[stamp.ModRevision, stamp.Ordinal, stamp.ClusterTimeMs, stamp.Version, age, stamp.Lease])
         {
-            ulong rest = unchecked((ulong)number);
-            for (; rest >= 0x80; rest >>= 7)
-            {
-                header[length++] = unchecked((byte)(rest | 0x80));
-            }
+            WriteVarint(header, ref length, number);
+        }
 
-            header[length++] = (byte)rest;
+        if (stamp.Attribution.IsKnown)
+        {
+            BinaryPrimitives.WriteInt64LittleEndian(header[length..], stamp.Attribution.TimeMs);
+            length += TimeBytes;
+            WriteVarint(header, ref length, unchecked(stamp.Attribution.Account + 1));
         }
 
         BinaryPrimitives.WriteInt32LittleEndian(header, key.Length | flags | (length << 24));
@@ -163,6 +178,17 @@ internal readonly struct KeyVersion
         key.CopyTo(record[length..]);
         value.CopyTo(record[(length + key.Length)..]);
         return new KeyVersion(arena, address);
+    }
+
+    private static void WriteVarint(Span<byte> header, ref int at, long number)
+    {
+        ulong rest = unchecked((ulong)number);
+        for (; rest >= 0x80; rest >>= 7)
+        {
+            header[at++] = unchecked((byte)(rest | 0x80));
+        }
+
+        header[at++] = (byte)rest;
     }
 
     private static long ReadVarint(ReadOnlySpan<byte> record, ref int at)

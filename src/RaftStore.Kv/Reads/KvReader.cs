@@ -76,16 +76,17 @@ public sealed class KvReader : IDisposable
 
     /// <summary>Finds the version of a key that was newest at a revision.</summary>
     /// <returns>False if the key did not exist at the given revision.</returns>
-    public bool TryGet(ReadOnlySpan<byte> key, long revision, out KvItem item) => TryGet(key, revision, int.MaxValue, out item, out _);
+    public bool TryGet(ReadOnlySpan<byte> key, long revision, out KvItem item) => TryGet(key, revision, int.MaxValue, out item, out _, out _);
 
     /// <inheritdoc cref="TryGet(ReadOnlySpan{byte}, long, out KvItem)"/>
     /// <param name="maxValueBytes">If the key's value is longer than this, the item is returned without its value.</param>
     /// <param name="valueBytes">The value's length, even if the value is left out.</param>
-    public bool TryGet(ReadOnlySpan<byte> key, long revision, int maxValueBytes, out KvItem item, out int valueBytes)
+    /// <param name="attribution">When the version was written, and by whom.</param>
+    public bool TryGet(ReadOnlySpan<byte> key, long revision, int maxValueBytes, out KvItem item, out int valueBytes, out Attribution attribution)
     {
         using StoreLock.LockScope scope = Enter(key, revision);
         KvItemSpan found = Store.Find(key, ChangeId.EndOf(revision)) is { IsTombstone: false } version ? version.AsSpan() : default;
-        valueBytes = found.ValueLength;
+        (valueBytes, attribution) = (found.ValueLength, found.Stamp.Attribution);
         item = found.Version == 0 ? default : (valueBytes > maxValueBytes ? found.WithoutValue() : found).ToItem();
         return found.Version > 0;
     }

@@ -233,6 +233,12 @@ public sealed class KvSnapshotLoader
 
     private void TakeVersionHeader()
     {
+        if (SnapshotFormat.HeaderBytesOf(_numbers) is var headerBytes && headerBytes > _wantedBytes)
+        {
+            Expect(SnapshotSection.VersionHeader, _numbers, headerBytes, _filledBytes);
+            return;
+        }
+
         _stamp = SnapshotFormat.ReadVersionHeader(_numbers, out int valueBytes);
 
         // A version that is still in history must be preceded in the snapshot by the version that it replaced. Only a key's oldest version may be at or below

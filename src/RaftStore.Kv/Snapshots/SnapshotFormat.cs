@@ -47,9 +47,10 @@ namespace RaftStore.Kv.Snapshots;
 ///  16  i64  version; 0 marks a tombstone
 ///  24  i64  lease
 ///  32  i64  cluster time of the entry that made it, ms
-///  40  u32  bytes of the value
+///  40  u32  bytes of the value; the top bit is set if an attribution follows
 ///  44  i32  ordinal: the number of earlier changes in the same revision
-///  48  the value
+///  48  the attribution, if there is one: i64 time of day, i64 account
+///      the value
 /// </code>
 /// The snapshot ends with the last key. A snapshot does not contain the event log. The loader rebuilds the event log from the versions that are newer than the
 /// dropped revision. The rebuilt events are sorted by revision, then ordinal, then key.
@@ -60,18 +61,27 @@ internal static class SnapshotFormat
 
     internal const int TableHeaderBytes = 16;
 
-
     internal const int KeyHeaderBytes = 8;
 
     internal const int VersionHeaderBytes = 48;
 
     private const uint Format = 3;
 
+    private const uint AttributedFlag = 1U << 31;
+
     private static ReadOnlySpan<byte> Magic => "RSKVSNAP"u8;
 
     /// <summary>An upper bound on the snapshot size of a state's keys, versions and tables.</summary>
     internal static long MaxBytesOf(KvState state) =>
-        state.Totals.StoredBytes + (state.Totals.Keys * KeyHeaderBytes) + (state.Totals.Versions * VersionHeaderBytes) + state.Tables.StoredBytes;
+        state.Totals.StoredBytes + (state.Totals.Keys * KeyHeaderBytes) + (state.Totals.Versions * VersionHeaderBytes) + state.Tables.StoredBytes
+        + (state.Clock.IsSet ? state.Totals.Versions * Attribution.EncodedBytes : 0);
+
+    /// <summary>The length of a version without its value.</summary>
+    internal static int HeaderBytesOf(in VersionMetadata stamp) => VersionHeaderBytes + (stamp.Attribution.IsKnown ? Attribution.EncodedBytes : 0);
+
+    /// <summary>The length of a version without its value, from its first <see cref="VersionHeaderBytes"/>.</summary>
+    internal static int HeaderBytesOf(ReadOnlySpan<byte> source) =>
+        VersionHeaderBytes + (BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) >= AttributedFlag ? Attribution.EncodedBytes : 0);
 
     internal static void WriteHeader(Span<byte> target, StateSummary summary, int tables)
     {
@@ -163,8 +173,12 @@ internal static class SnapshotFormat
         BinaryPrimitives.WriteInt64LittleEndian(target[16..], stamp.Version);
         BinaryPrimitives.WriteInt64LittleEndian(target[24..], stamp.Lease);
         BinaryPrimitives.WriteInt64LittleEndian(target[32..], stamp.ClusterTimeMs);
-        BinaryPrimitives.WriteInt32LittleEndian(target[40..], version.ValueLength);
+        BinaryPrimitives.WriteUInt32LittleEndian(target[40..], (uint)version.ValueLength | (stamp.Attribution.IsKnown ? AttributedFlag : 0));
         BinaryPrimitives.WriteInt32LittleEndian(target[44..], stamp.Ordinal);
+        if (stamp.Attribution.IsKnown)
+        {
+            stamp.Attribution.Write(target[VersionHeaderBytes..]);
+        }
     }
 
     /// <exception cref="FormatException">The version header is invalid.</exception>
@@ -176,8 +190,9 @@ internal static class SnapshotFormat
             Version: BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
             Lease: BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
             ClusterTimeMs: BinaryPrimitives.ReadInt64LittleEndian(source[32..]),
-            Ordinal: BinaryPrimitives.ReadInt32LittleEndian(source[44..]));
-        uint claimedBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[40..]);
+            Ordinal: BinaryPrimitives.ReadInt32LittleEndian(source[44..]),
+            Attribution: HeaderBytesOf(source) > VersionHeaderBytes ? Attribution.Read(source[VersionHeaderBytes..]) : default);
+        uint claimedBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) & ~AttributedFlag;
         bool tombstone = stamp.Version == 0;
         bool isValid = claimedBytes <= HardLimits.MaxValueBytes
             && stamp is { Ordinal: >= 0, Version: >= 0, ClusterTimeMs: >= 0, ModRevision: > 0 }

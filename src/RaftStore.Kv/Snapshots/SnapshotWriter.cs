@@ -147,9 +147,10 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
         _totals.Add(version, _replacedBytes);
         _replacedBytes = version.Stamp.IsTombstone ? 0 : version.Length;
         _versionsLeft--;
-        Span<byte> record = _batch.GetSpan(SnapshotFormat.VersionHeaderBytes + version.ValueLength);
+        int headerBytes = SnapshotFormat.HeaderBytesOf(version.Stamp);
+        Span<byte> record = _batch.GetSpan(headerBytes + version.ValueLength);
         SnapshotFormat.WriteVersionHeader(record, version);
-        version.CopyValueTo(record[SnapshotFormat.VersionHeaderBytes..]);
-        _batch.Advance(SnapshotFormat.VersionHeaderBytes + version.ValueLength);
+        version.CopyValueTo(record[headerBytes..]);
+        _batch.Advance(headerBytes + version.ValueLength);
     }
 }

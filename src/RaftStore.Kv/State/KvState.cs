@@ -74,6 +74,7 @@ internal sealed class KvState
         Results = Tables.Get<IdempotencyTable>();
         Auth = Tables.Get<AuthTable>();
         Quotas = Tables.Get<QuotaTable>();
+        Clock = Tables.Get<ClockTable>();
         _settings.Limits = limits;
         _rules.Version = RulesVersion.Latest;
     }
@@ -95,6 +96,12 @@ internal sealed class KvState
 
     /// <summary>The quotas of prefixes. This class updates each quota's usage whenever a key changes, but the commands enforce the limits.</summary>
     internal QuotaTable Quotas { get; }
+
+    /// <summary>The time of day, as the leaders gave it.</summary>
+    internal ClockTable Clock { get; }
+
+    /// <summary>The time and the author that the current entry's changes get.</summary>
+    internal Attribution Attribution { get; set; }
 
     /// <summary>The active settings; only an entry changes them.</summary>
     internal KvLimits Limits
@@ -217,6 +224,9 @@ internal sealed class KvState
         Steps++;
     }
 
+    /// <summary>Attributes the current entry's changes to an account, at the entry's time.</summary>
+    internal void Attribute(long account) => Attribution = Clock.IsSet ? new Attribution(Clock.TimeAt(ClusterTimeMs), account) : default;
+
     /// <summary>Starts a new revision, unless the entry already has one. All changes of an entry share one revision.</summary>
     internal void BeginRevision()
     {
@@ -253,7 +263,7 @@ internal sealed class KvState
         if (Locks.Remove(lease) is { } next)
         {
             BeginRevision();
-            Locks.Change(next with { Token = Revision });
+            Locks.Change(next with { Token = Revision, SinceMs = Attribution.TimeMs });
         }
     }
 
@@ -285,6 +295,7 @@ internal sealed class KvState
 
             EvictedRevision = oldest.ModRevision > CompactedRevision && IsHistoryTooLarge ? oldest.ModRevision : EvictedRevision;
             DroppedRevision = oldest.ModRevision;
+            Clock.NoteDropped(oldest.Stamp.ClusterTimeMs);
             CompactedRevision = Math.Max(CompactedRevision, DroppedRevision);
             _oldestEvent++;
             DropSuperseded(oldest);
@@ -334,7 +345,7 @@ internal sealed class KvState
 
     private KeyVersion Write(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long createRevision, long number, long lease)
     {
-        KeyVersion version = Versions.Append(was, key, value, new VersionMetadata(createRevision, Revision, number, lease, ClusterTimeMs, _changes));
+        KeyVersion version = Versions.Append(was, key, value, new VersionMetadata(createRevision, Revision, number, lease, ClusterTimeMs, _changes, Attribution));
         int replacedBytes = was.Live?.StoredBytes ?? 0;
         _totals.Add(version.AsSpan(), replacedBytes);
         if (Quotas.Count > 0)

@@ -75,7 +75,7 @@ internal record struct VersionTotals
     {
         VersionMetadata stamp = version.Stamp;
         UInt128 content = version.HashKeyAndValue();
-        return Hash128.Of(
+        ReadOnlySpan<ulong> parts =
         [
             (ulong)(content >> 64),
             (ulong)(content & ulong.MaxValue),
@@ -86,6 +86,9 @@ internal record struct VersionTotals
             (ulong)stamp.Version,
             unchecked((ulong)stamp.Lease),
             (ulong)stamp.ClusterTimeMs,
-        ]);
+            (ulong)stamp.Attribution.TimeMs,
+            unchecked((ulong)stamp.Attribution.Account),
+        ];
+        return Hash128.Of(stamp.Attribution.IsKnown ? parts : parts[..^2]);
     }
 }

@@ -16,8 +16,10 @@ namespace RaftStore.Kv.Tables;
 ///  0  i64  lease
 ///  8  i64  ticket
 /// 16  i64  token
-/// 24  u32  bytes of the name
-/// 28  the name and the owner, as UTF-8
+/// 24  u16  bytes of the name
+/// 26  u16  1 if a time follows, else 0
+/// 28  i64  the time, if there is one
+///     the name and the owner, as UTF-8
 /// </code>
 /// </remarks>
 public sealed record LockClaim(string Name, string Owner, long Lease, long Ticket, long Token)
@@ -27,8 +29,13 @@ public sealed record LockClaim(string Name, string Owner, long Lease, long Ticke
 
     private const int HeaderBytes = 28;
 
+    /// <summary>When the claim got the lock, or began to wait, in milliseconds since 1970; 0 if that is unknown.</summary>
+    public long SinceMs { get; init; }
+
     /// <summary>The bytes charged to the quota for this claim.</summary>
-    internal long StoredBytes => TableView.RecordHeaderBytes + HeaderBytes + Encoding.UTF8.GetByteCount(Name) + Encoding.UTF8.GetByteCount(Owner);
+    internal long StoredBytes => TableView.RecordHeaderBytes + TextsAt + Encoding.UTF8.GetByteCount(Name) + Encoding.UTF8.GetByteCount(Owner);
+
+    private int TextsAt => HeaderBytes + (SinceMs == 0 ? 0 : sizeof(long));
 
     /// <summary>True if the text is a valid lock name.</summary>
     public static bool IsName(string text) => text.Length > 0 && !text.Contains('\0', StringComparison.Ordinal) && IsOwner(text);
@@ -43,32 +50,43 @@ public sealed record LockClaim(string Name, string Owner, long Lease, long Ticke
     internal byte[] ToRecord()
     {
         int nameBytes = Encoding.UTF8.GetByteCount(Name);
-        byte[] record = new byte[HeaderBytes + nameBytes + Encoding.UTF8.GetByteCount(Owner)];
+        byte[] record = new byte[TextsAt + nameBytes + Encoding.UTF8.GetByteCount(Owner)];
         BinaryPrimitives.WriteInt64LittleEndian(record, Lease);
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(8), Ticket);
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(16), Token);
         BinaryPrimitives.WriteInt32LittleEndian(record.AsSpan(24), nameBytes);
-        Encoding.UTF8.GetBytes(Name, record.AsSpan(HeaderBytes));
-        Encoding.UTF8.GetBytes(Owner, record.AsSpan(HeaderBytes + nameBytes));
+        if (SinceMs != 0)
+        {
+            record[26] = 1;
+            BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(HeaderBytes), SinceMs);
+        }
+
+        Encoding.UTF8.GetBytes(Name, record.AsSpan(TextsAt));
+        Encoding.UTF8.GetBytes(Owner, record.AsSpan(TextsAt + nameBytes));
         return record;
     }
 
     /// <summary>Reads a record; null if it is invalid.</summary>
     internal static LockClaim? Read(ReadOnlySpan<byte> record)
     {
-        long nameBytes = record.Length < HeaderBytes ? long.MaxValue : BinaryPrimitives.ReadUInt32LittleEndian(record[24..]);
-        if (nameBytes > record.Length - HeaderBytes)
+        int nameBytes = record.Length < HeaderBytes || record[26..28] is not [0 or 1, 0] ? -1 : BinaryPrimitives.ReadUInt16LittleEndian(record[24..]);
+        int textsAt = nameBytes >= 0 && record[26] == 1 ? HeaderBytes + sizeof(long) : HeaderBytes;
+        if (nameBytes < 0 || nameBytes > record.Length - textsAt)
         {
             return null;
         }
 
-        ReadOnlySpan<byte> texts = record[HeaderBytes..];
+        ReadOnlySpan<byte> texts = record[textsAt..];
         LockClaim claim = new(
-            Encoding.UTF8.GetString(texts[..(int)nameBytes]),
-            Encoding.UTF8.GetString(texts[(int)nameBytes..]),
+            Encoding.UTF8.GetString(texts[..nameBytes]),
+            Encoding.UTF8.GetString(texts[nameBytes..]),
             Lease: BinaryPrimitives.ReadInt64LittleEndian(record),
             Ticket: BinaryPrimitives.ReadInt64LittleEndian(record[8..]),
-            Token: BinaryPrimitives.ReadInt64LittleEndian(record[16..]));
-        return IsName(claim.Name) && IsOwner(claim.Owner) && claim is { Lease: > 0, Ticket: > long.MinValue, Token: >= 0 } ? claim : null;
+            Token: BinaryPrimitives.ReadInt64LittleEndian(record[16..]))
+        {
+            SinceMs = textsAt == HeaderBytes ? 0 : BinaryPrimitives.ReadInt64LittleEndian(record[HeaderBytes..]),
+        };
+        return IsName(claim.Name) && IsOwner(claim.Owner)
+            && claim is { Lease: > 0, Ticket: > long.MinValue, Token: >= 0, SinceMs: >= 0 and <= Attribution.MaxTimeMs } ? claim : null;
     }
 }

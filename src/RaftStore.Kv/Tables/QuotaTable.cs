@@ -17,6 +17,9 @@ internal readonly record struct QuotaUsageDelta(long Bytes, long Keys)
 /// called.</remarks>
 internal sealed class QuotaTable : StateTable
 {
+    /// <summary>Sorts a quota before those that enclose it.</summary>
+    internal static readonly Comparer<QuotaUsageMeter> InnermostFirst = Comparer<QuotaUsageMeter>.Create((left, right) => right.Position - left.Position);
+
     private readonly List<QuotaUsageMeter> _meters = [];
     private readonly List<QuotaUsageMeter> _changed = [];
     private QuotasView _view = new([], 0);

@@ -23,6 +23,8 @@ internal sealed class StateTableSet
             new RulesVersionTable(),
             new CompactionTable(),
             new QuotaTable(),
+            new ClockTable(),
+            new FormerAccountTable(),
             .. others,
         ];
         _views = new TableViews(FreezeEach());

@@ -64,6 +64,7 @@ internal sealed class LoopComponents
             router,
             new PlacementPublisher(context, router),
             new InitialRulesProposer(context),
+            new ClockProposer(context, _log, Applier),
             _writes,
             new AutoCompactor(context, CreateProposer(), Applier),
             new DiskCompactor(context, _rpc, CreateProposer(), Applier),

@@ -194,6 +194,11 @@ internal sealed class WritePath : LoopComponent
 
     private void Propose()
     {
+        if (_context.HoldsWrites)
+        {
+            return;
+        }
+
         Gather();
         if (_candidates.Count == 0)
         {

@@ -185,6 +185,10 @@ public sealed partial class RaftNode
     /// follower that is short of log space or memory lets other nodes campaign first.</summary>
     public Capacity Capacity { get => _state.Capacity; set => _state.Capacity = value; }
 
+    /// <summary>The monotonic time in milliseconds from which new entries get their cluster time, if it is later than the last tick. Setting it runs no
+    /// timer.</summary>
+    public long ProposalTimeMs { get => _state.ProposalTimeMs; set => _state.ProposalTimeMs = value; }
+
     /// <summary>Says whether a learner has enough memory for the store; the result is null while that is unknown. The leader asks before it promotes a learner
     /// that has caught up.</summary>
     public Func<NodeId, bool?> CanHoldStore { get => _state.CanHoldStore; set => _state.CanHoldStore = value; }

@@ -88,7 +88,7 @@ internal sealed class Leader : Role
     private bool HasCommittedInTerm => State.CommitIndex >= _noOpIndex;
 
     // A new leader resumes the cluster's clock from the timestamp of the last batch in its log. Cluster time does not advance while there is no leader.
-    private long ClusterTimeMs => Math.Max(State.Log.LastClusterTimeMs, _clusterTimeAtElectionMs + (State.NowMs - _electedMs));
+    private long ClusterTimeMs => Math.Max(State.Log.LastClusterTimeMs, _clusterTimeAtElectionMs + (Math.Max(State.NowMs, State.ProposalTimeMs) - _electedMs));
 
     public override void Enter()
     {

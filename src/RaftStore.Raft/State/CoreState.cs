@@ -107,6 +107,9 @@ internal sealed class CoreState
     /// <summary>The monotonic time of the last tick, in milliseconds.</summary>
     public long NowMs { get; set; }
 
+    /// <inheritdoc cref="Core.RaftNode.ProposalTimeMs"/>
+    public long ProposalTimeMs { get; set; }
+
     /// <summary>The time of the last message from the leader, in monotonic milliseconds. A leader stores the time of its last contact with a quorum here. Until
     /// the node has heard from a leader, the value is the node's start time.</summary>
     public long LeaderSeenMs { get; set; }

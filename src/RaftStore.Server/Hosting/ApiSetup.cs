@@ -55,6 +55,7 @@ internal static class ApiSetup
         app.Create<KvEndpoints>().Map(app);
         app.Create<TransactionEndpoint>().Map(app);
         app.Create<WatchEndpoint>().Map(app);
+        app.Create<HistoryEndpoints>().Map(app);
         app.Create<InspectionEndpoints>().Map(app);
         app.Create<DashboardFiles>().Map(app);
         app.Services.GetRequiredService<MemberProxy>().Map(app);

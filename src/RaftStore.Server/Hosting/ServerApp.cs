@@ -7,6 +7,7 @@ using RaftStore.Services.Accounts;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Backup;
 using RaftStore.Services.Fairness;
+using RaftStore.Services.History;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Leases;
 using RaftStore.Services.Limits;
@@ -80,6 +81,7 @@ internal static class ServerApp
         services.AddSingleton<TrafficSampler>();
         services.AddSingleton<KeyTreeService>();
         services.AddSingleton<KvService>();
+        services.AddSingleton<HistoryService>();
         services.AddSingleton<WatchService>();
         services.AddSingleton<LeaseService>();
         services.AddSingleton<LockService>();

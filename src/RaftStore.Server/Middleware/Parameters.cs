@@ -48,6 +48,15 @@ internal static class Parameters
     public static readonly Parameter<long?> MinRevision = Number("min_revision", "Waits until this node has applied this revision.", "must be a whole number.");
     public static readonly Parameter<long?> MaxStaleness = Duration("max_staleness", "Fails a stale read that may be older than this, such as 2s.");
 
+    // History.
+    public static readonly Parameter<Moment> AtMoment = MomentOf("at", "Reads the store as it was at this moment");
+    public static readonly Parameter<Moment> Since = MomentOf("since", "Lists only the revisions after this moment");
+    public static readonly Parameter<Moment> Until = MomentOf("until", "Lists only the revisions up to this moment");
+    public static readonly Parameter<Moment> From = MomentOf("from", "The moment to start from");
+    public static readonly Parameter<Moment> To = MomentOf("to", "The moment to go to");
+    public static readonly Parameter<long?> Changes =
+        Number("changes", "The maximum number of changes to list for each revision.", $"must be a whole number from 0 to {MaxLimit}.", max: MaxLimit);
+
     // Writes.
     public static readonly Parameter<bool?> Previous = Flag("prev", "Also returns the previous item.");
     public static readonly Parameter<bool?> Explain = Flag("explain", "Also reports which comparison failed.");
@@ -122,6 +131,10 @@ internal static class Parameters
         string name, string description, string complaint = "must be a whole number with ms, s, m or h.", Func<long, bool>? allows = null) =>
         new(name, JsonSchemaType.String, description, complaint,
             given => ApiDuration.TryParse(given.Value, out long ms) && allows?.Invoke(ms) != false ? ms : null);
+
+    private static Parameter<Moment> MomentOf(string name, string description) =>
+        new(name, JsonSchemaType.String, $"{description}: {Moment.Syntax}.", $"must be {Moment.Syntax}.",
+            given => Moment.TryParse(Uri.UnescapeDataString(given.Value), out Moment? moment) ? moment : null);
 
     private static Parameter<string> Choice(string name, string description, string[] choices, string remark = "", bool isSingle = false) =>
         new(name, JsonSchemaType.String, description, $"must be {string.Join(" or ", choices)}{remark}.", given => ParseChoice(given, choices))

@@ -73,6 +73,9 @@ internal static class OutcomeMapper
             CurrentRevision = result.Previous?.ModRevision ?? 0,
             StoreRevision = result.Revision,
         },
+        KvStatus.RangeChanged => new Problem(ProblemType.ConditionFailed,
+            $"Revision {result.Version} changed the prefix after the preview. Nothing was reverted. Look at a new preview.")
+        { StoreRevision = result.Revision },
         KvStatus.RangeTooLarge => new Problem(ProblemType.RangeTooLarge,
             "This touches more keys than the setting rangeKeysMax allows, compares over a million keys (the most that --request-cost-limit can allow), or "
             + "needs more of the memory budget than one transaction may take: 16 MiB for the previous values of single keys, and 32 MiB or a sixteenth of "

@@ -38,6 +38,7 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     public static readonly ProblemType ResultForgotten = new("result-forgotten", "The write was applied before, but its response is no longer cached", 409);
     public static readonly ProblemType MemberConflict = new("member-conflict", "The cluster's members do not allow this change", 409);
     public static readonly ProblemType MemberUnreachable = new("member-unreachable", "The member does not respond", 409);
+    public static readonly ProblemType TimeInDoubt = new("time-in-doubt", "That time matches several revisions", 409);
     public static readonly ProblemType NotQuarantined = new("not-quarantined", "The member is not quarantined", 409);
     public static readonly ProblemType HashNotRecorded = new("hash-not-recorded", "No state hash is recorded at that index", 404);
     public static readonly ProblemType MethodNotAllowed = new("method-not-allowed", "The method is not allowed here", 405);
@@ -73,7 +74,7 @@ internal sealed record ProblemType(string Name, string Title, int Status)
         InvalidRequest, InvalidKey, InvalidParameter, InvalidCondition, InvalidCursor, FutureRevision, InvalidSetting, HostNotAllowed, NotSupported,
         Unauthenticated, Forbidden, KeyNotFound, NotFound, MemberNotFound, LeaseNotFound, UserNotFound, RoleNotFound, TokenNotFound,
         QuotaNotFound, TooManyQuotas, AuthConflict, LeaseExists, LockNotHeld, LockHeld, SessionExpired, ResultForgotten,
-        MemberConflict,
+        MemberConflict, TimeInDoubt,
         MemberUnreachable, NotQuarantined, HashNotRecorded, MethodNotAllowed, RequestTimeout, Compacted, ConditionFailed, FenceFailed, ValueTooLarge,
         RangeTooLarge, UnsupportedMediaType, WrongCluster, KeyReused, RateLimited, Internal, NoLeader, Overloaded, ShuttingDown, Forming, Diverged,
         NotReady, NotCaughtUp, TooStale, NotProposed, Timeout, DiskFull, LeaseLimit, QuotaReached, PrefixQuotaReached,

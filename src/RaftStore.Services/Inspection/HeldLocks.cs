@@ -69,8 +69,8 @@ internal static class HeldLocks
 
         LockClaim ClaimOf(KvItem key)
         {
-            reader.TryGet(key.Key.Span, reader.View.Revision, LockClaim.MaxTextBytes, out KvItem item, out _);
-            return new LockClaim(name, Encoding.UTF8.GetString(item.Value.Span), item.Lease, Ticket: 0, item.CreateRevision);
+            reader.TryGet(key.Key.Span, reader.View.Revision, LockClaim.MaxTextBytes, out KvItem item, out _, out Attribution attribution);
+            return new LockClaim(name, Encoding.UTF8.GetString(item.Value.Span), item.Lease, Ticket: 0, item.CreateRevision) { SinceMs = attribution.TimeMs };
         }
     }
 }

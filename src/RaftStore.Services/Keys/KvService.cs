@@ -112,6 +112,11 @@ internal sealed class KvService(
         return ProposeAsync(call, encoded, RequestCost.Estimate<TCommand>(encoded.Length), ranges, command.ValueBytes > 0, resumeOn);
     }
 
+    /// <summary>Proposes a revert, and waits for its outcome.</summary>
+    /// <param name="keys">The number of keys that the revert will examine, from its preview.</param>
+    public ValueTask<ChangeOutcome> RevertAsync(ServiceCallContext call, RevertCommand command, long keys) =>
+        ProposeAsync(call, command.Encode(), seats: 1 + keys, ranges: 0, hasValues: true, ContinuationThread.ThreadPool);
+
     /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
     /// outcome.</summary>
     /// <param name="isStale">True to allow a read-only transaction to return stale data.</param>
@@ -414,12 +419,14 @@ internal sealed class KvService(
             reader?.Restrict(view);
         }
 
+        long revision = constraints.Revision ?? view?.Revision ?? 0;
+        problem ??= constraints.At is { } at ? MomentResolver.Resolve(reader!, at, host.Time.GetUtcNow(), constraints.IsStale, out revision) : null;
         if (problem is not null)
         {
             reader?.Dispose();
         }
 
-        return new ReadOutcome(view, problem) { StalenessMs = stalenessMs, Reader = problem is null ? reader : null };
+        return new ReadOutcome(view, problem) { Revision = revision, StalenessMs = stalenessMs, Reader = problem is null ? reader : null };
     }
 
     private Problem? CheckView(KvView? view, in ReadConstraints constraints, long stalenessMs)
@@ -444,7 +451,7 @@ internal sealed class KvService(
             return null;
         }
 
-        return constraints.Continues ? CheckContinued(view, revision, constraints.IsStale) : CheckPast(view, revision, constraints.IsStale);
+        return constraints.Continues ? CheckContinued(view, revision, constraints.IsStale) : MomentResolver.CheckReadable(view, revision, constraints.IsStale);
     }
 
     private static Problem TooStale(long stalenessMs, long maxMs)
@@ -452,25 +459,6 @@ internal sealed class KvService(
         string age = stalenessMs == ReadOutcome.UnknownAge ? "has had no contact with a leader yet" : $"may be {stalenessMs} ms behind";
         return new Problem(ProblemType.TooStale, $"This node {age}, but max_staleness allows only {maxMs} ms. Ask another node, or try again.");
     }
-
-    private static Problem? CheckPast(KvView view, long revision, bool isStale) => view.ReadabilityOf(revision) switch
-    {
-        RevisionAvailability.Readable => null,
-        RevisionAvailability.Compacted => new Problem(ProblemType.Compacted,
-            $"Revision {revision} has been compacted. The oldest one left is {view.CompactedRevision}.")
-        {
-            StoreRevision = view.Revision,
-        },
-        RevisionAvailability.Future => new Problem(
-            ProblemType.FutureRevision,
-            isStale
-                ? $"This node is only at revision {view.Revision}. Use min_revision to wait for a later one."
-                : $"The store is only at revision {view.Revision}.")
-        {
-            StoreRevision = view.Revision,
-        },
-        _ => throw new ArgumentOutOfRangeException(nameof(revision), revision, "Unknown readability."),
-    };
 
     /// <summary>Checks that a list can continue at the revision of its first page.</summary>
     /// <returns>Null if the list can continue.</returns>

@@ -15,6 +15,9 @@ internal readonly record struct ReadConstraints(bool IsStale, long MinRevision =
     /// <summary>True if the caller reads keys. A caller that reads keys must dispose of the <see cref="ReadOutcome.Reader"/>.</summary>
     public bool ReadsKeys { get; init; }
 
+    /// <summary>The moment to read, instead of a <see cref="Revision"/>; null for none. It needs <see cref="ReadsKeys"/>.</summary>
+    public Contracts.Moment? At { get; init; }
+
     /// <summary>True if an inspection endpoint issued the read. Inspection reads are excluded from traffic sampling.</summary>
     public bool IsInspection { get; init; }
 }
@@ -26,6 +29,9 @@ internal readonly record struct ReadOutcome(KvView? View, Problem? Problem) : ID
 {
     /// <summary>The value of <see cref="StalenessMs"/> if this node has not yet received a message from a leader.</summary>
     public const long UnknownAge = long.MaxValue;
+
+    /// <summary>The revision to read: that of the constraints, or the view's.</summary>
+    public long Revision { get; init; }
 
     /// <summary>An upper bound on a stale read's age, in milliseconds; -1 for a linearizable read. The age is reported even if the read is refused because the
     /// data is too old.</summary>

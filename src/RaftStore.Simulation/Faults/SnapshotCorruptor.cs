@@ -88,8 +88,8 @@ internal static class SnapshotCorruptor
             for (int i = 0; i < versions; i++)
             {
                 VersionMetadata stamp = SnapshotFormat.ReadVersionHeader(content.AsSpan(offset), out int valueBytes);
-                yield return new SnapshotValueLocation(key, stamp, offset + SnapshotFormat.VersionHeaderBytes, valueBytes);
-                offset += SnapshotFormat.VersionHeaderBytes + valueBytes;
+                yield return new SnapshotValueLocation(key, stamp, offset + SnapshotFormat.HeaderBytesOf(stamp), valueBytes);
+                offset += SnapshotFormat.HeaderBytesOf(stamp) + valueBytes;
             }
         }
     }

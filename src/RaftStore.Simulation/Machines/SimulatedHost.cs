@@ -95,6 +95,7 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
     public NodeOptions Adapt(NodeOptions options) => options with
     {
         Time = Time,
+        TimeOfDayOffsetMs = Clock.TimeOfDayOffsetMs,
         MemoryQuotaBytes = Budget.QuotaBytes,
         MaxStoreBytes = Budget.MaxStoreBytes,
         MaxInputBytes = Budget.QueuedBytes,

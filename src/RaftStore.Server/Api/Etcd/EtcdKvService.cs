@@ -26,7 +26,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
             ResponseHeader header = node.HeaderAt(reader.View.Revision);
             if (isShort)
             {
-                bool exists = reader.TryGet(request.Key.Span, header.Revision, MessageMemoryLimiter.FreeBytes, out KvItem item, out int valueBytes);
+                bool exists = reader.TryGet(request.Key.Span, header.Revision, MessageMemoryLimiter.FreeBytes, out KvItem item, out int valueBytes, out _);
                 if (valueBytes == item.Value.Length)
                 {
                     return new RangeResponse { Header = header, Kvs = exists ? [item.ToMessage()] : null, Count = exists ? 1 : 0 };

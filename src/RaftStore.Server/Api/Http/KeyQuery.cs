@@ -9,17 +9,25 @@ namespace RaftStore.Server.Api.Http;
 /// <param name="Purpose">The kind of request, for errors.</param>
 internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
 {
-    public static readonly KeyQuery Get = new("a read of one key", [Key, Parameters.Encoding, Revision, Consistency, MinRevision, MaxStaleness, IfNoneMatch]);
+    private static readonly Parameter[] Freshness = [Consistency, MinRevision, MaxStaleness];
+
+    public static readonly KeyQuery Get = new("a read of one key", [Key, Parameters.Encoding, Revision, AtMoment, .. Freshness, IfNoneMatch]);
     public static readonly KeyQuery Delete = new("the deletion of one key", [Key, Parameters.Encoding, Previous, IfMatch, IfNoneMatch]);
     public static readonly KeyQuery Put = new("a write of one key", [.. Delete.Rows, Ttl, Lease]);
     public static readonly KeyQuery DeleteRange = new("the deletion of a range", [Prefix, Start, End]);
     public static readonly KeyQuery List = new(
-        "a list", [Prefix, Start, End, Limit, Cursor, Reverse, KeysOnly, CountOnly, Parameters.Encoding, Revision, Consistency, MinRevision, MaxStaleness]);
+        "a list", [Prefix, Start, End, Limit, Cursor, Reverse, KeysOnly, CountOnly, Parameters.Encoding, Revision, AtMoment, .. Freshness]);
 
     public static readonly KeyQuery Watch = new(
         "a watch", [Key, Prefix, Start, End, FromRevision, Previous, KeysOnly, Filter, Parameters.Encoding, Progress, LastEventId]);
 
-    private static readonly Parameter[] Known = [.. Put.Rows.Union(List.Rows).Union(Watch.Rows)];
+    public static readonly KeyQuery Find = new("the revision of a moment", [AtMoment, .. Freshness]);
+    public static readonly KeyQuery Log = new("a list of changes", [Key, Prefix, Start, End, Since, Until, Limit, Changes, .. Freshness]);
+    public static readonly KeyQuery Diff = new("a diff", [Key, Prefix, Start, End, From, To, Limit, Cursor, KeysOnly, Parameters.Encoding, .. Freshness]);
+    public static readonly KeyQuery Preview = new("the preview of a revert", [Prefix, To]);
+    public static readonly KeyQuery Revert = new("a revert", [Prefix]);
+
+    private static readonly Parameter[] Known = [.. Put.Rows.Union(List.Rows).Union(Watch.Rows).Union(Log.Rows).Union(Diff.Rows)];
 
     /// <summary>The range in a checked query without a key.</summary>
     public static KeyRange RangeOf(RequestTarget target) => Prefix.Of(target) is { Length: > 0 } prefix
@@ -27,7 +35,7 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
 
     /// <summary>The freshness and the revision that a checked query asks for.</summary>
     public static ReadConstraints ConstraintsOf(RequestTarget target) =>
-        new(IsStale(target), MinRevision.Of(target) ?? 0, MaxStaleness.Of(target), Revision.Of(target));
+        new(IsStale(target), MinRevision.Of(target) ?? 0, MaxStaleness.Of(target), Revision.Of(target)) { At = AtMoment.Of(target) };
 
     /// <summary>Checks what is wrong in every kind of request: unknown, repeated, malformed and contradicting parameters.</summary>
     /// <returns>The error, or null.</returns>
@@ -59,6 +67,7 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
         return (hasPrefix || hasBound) && (target.HasKey || Key.IsIn(target)) ? "Give either a key or a range ('prefix', or 'start' and 'end'), not both."
             : hasPrefix && hasBound ? "Give either 'prefix', or 'start' and 'end', not both."
             : Ttl.IsIn(target) && Lease.IsIn(target) ? "Give either 'ttl' or 'lease', not both: a lease has its own time to live."
+            : Revision.IsIn(target) && AtMoment.IsIn(target) ? "Give either 'revision' or 'at', not both."
             : CountOnly.IsSet(target) && Cursor.IsIn(target) ? "'count_only' counts the whole range, so it cannot be combined with 'cursor'."
             : MaxStaleness.IsIn(target) && !IsStale(target) ? "'max_staleness' needs consistency=stale, because a linearizable read is never stale."
             : null;

@@ -44,7 +44,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
                     $"The cursor belongs to revision {cursor.Revision}, but the request asks for {requested}. Leave 'revision' out, or keep it as it was.");
             }
 
-            constraints = constraints with { Revision = cursor.Revision, Continues = true };
+            constraints = constraints with { Revision = cursor.Revision, At = null, Continues = true };
         }
 
         using ReadOutcome read = await store.ScanAsync(request.Call, constraints);
@@ -54,7 +54,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         }
 
         range = cursorText is null ? range : cursor.Resolve(read.Reader!, range).Rest(range, reverse);
-        long revision = constraints.Revision ?? read.View!.Revision;
+        long revision = read.Revision;
         bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
         RangeCursor items = read.Reader!.Read(new RangeQuery(range)
         {

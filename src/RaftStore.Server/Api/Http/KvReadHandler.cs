@@ -1,7 +1,9 @@
 using System.Runtime.CompilerServices;
 using RaftStore.Kv;
+using RaftStore.Kv.History;
 using RaftStore.Node;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.History;
 
 namespace RaftStore.Server.Api.Http;
 
@@ -37,8 +39,8 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         }
 
         KvView view = read.View!;
-        long revision = constraints.Revision ?? view.Revision;
-        if (Find(request, read.Reader!, revision, match, out KvItem item, out int valueBytes) is { } absent)
+        long revision = read.Revision;
+        if (Find(request, read.Reader!, revision, match, out KvItem item, out int valueBytes, out Attribution attribution) is { } absent)
         {
             return absent;
         }
@@ -59,6 +61,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         HttpResponse response = context.Response;
         common.Apply(response, view.Revision);
         response.Headers.ETag = EntityTags.Format(item.ModRevision);
+        SetAttribution(response.Headers, view, item.ModRevision, attribution);
         if (noneMatch.IsGiven && noneMatch.Matches(item.ModRevision))
         {
             response.StatusCode = StatusCodes.Status304NotModified;
@@ -84,10 +87,11 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
 
     /// <summary>Looks up the key. If the value is longer than <see cref="SliceBytes"/>, the returned item omits the value.</summary>
     /// <returns>The error to respond with, or null if <paramref name="item"/> was found.</returns>
-    private static Problem? Find(KvRequest request, KvReader reader, long revision, EntityTag match, out KvItem item, out int valueBytes)
+    private static Problem? Find(
+        KvRequest request, KvReader reader, long revision, EntityTag match, out KvItem item, out int valueBytes, out Attribution attribution)
     {
         KvView view = reader.View;
-        bool exists = reader.TryGet(request.Key, revision, SliceBytes, out item, out valueBytes);
+        bool exists = reader.TryGet(request.Key, revision, SliceBytes, out item, out valueBytes, out attribution);
         if (match.IsGiven && !match.Matches(item.ModRevision))
         {
             return new Problem(ProblemType.ConditionFailed, exists ? $"The key is at mod revision {item.ModRevision}." : "The key does not exist.")
@@ -107,6 +111,26 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         }
 
         return null;
+    }
+
+    /// <summary>Sets the headers with the time and the author of a key's last change, if they are known.</summary>
+    private static void SetAttribution(IHeaderDictionary headers, KvView view, long revision, Attribution attribution)
+    {
+        if (HistoryService.TimeOf(attribution.TimeMs) is not { } time)
+        {
+            return;
+        }
+
+        // Without no-cache, browsers and proxies would guess from Last-Modified how long they may serve a stale value (RFC 9111 §4.2.2).
+        (headers.LastModified, headers.CacheControl) = (time.ToString("R", CultureInfo.InvariantCulture), "no-cache");
+        headers["RaftStore-Time"] = Contracts.Moment.Format(time);
+        Author author = view.AuthorOf(attribution);
+        string kind = HistoryService.NameOf(author.Kind);
+        headers["RaftStore-Author"] = author.Kind is AuthorKind.User or AuthorKind.Token ? $"{kind}:{Uri.EscapeDataString(author.Name)}" : kind;
+        if (view.IsTimeInDoubt(revision))
+        {
+            headers["RaftStore-Time-In-Doubt"] = "true";
+        }
     }
 
     private static async ValueTask WriteAsync(HttpContext context, KvRequest request, KvItem item)

@@ -1,0 +1,79 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using System.Text.RegularExpressions;
+
+namespace RaftStore.Contracts;
+
+/// <summary>A point in the store's history: a revision (<c>42</c>), an age (<c>10m</c>), or an RFC 3339 time (<c>2026-03-01T12:00:00Z</c>). Exactly one of
+/// the three properties is set.</summary>
+public sealed partial record Moment
+{
+    /// <summary>What <see cref="TryParse"/> accepts, as the end of an error message.</summary>
+    public const string Syntax = "a revision (42), an age (90s, 10m, 2h or 7d), or a time with its zone (2026-03-01T12:00:00Z)";
+
+    private Moment()
+    {
+    }
+
+    /// <summary>The revision, or null.</summary>
+    public long? Revision { get; private init; }
+
+    /// <summary>How long ago the moment was, or null.</summary>
+    public TimeSpan? Age { get; private init; }
+
+    /// <summary>The time, or null.</summary>
+    public DateTimeOffset? Time { get; private init; }
+
+    /// <summary>The state after a revision.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">The revision is negative.</exception>
+    public static Moment FromRevision(long revision)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(revision);
+        return new Moment { Revision = revision };
+    }
+
+    /// <summary>The state some time ago, to the millisecond.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">The age is negative.</exception>
+    public static Moment FromAge(TimeSpan age)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(age, TimeSpan.Zero);
+        return new Moment { Age = age };
+    }
+
+    /// <summary>The state at a time, to the millisecond.</summary>
+    public static Moment FromTime(DateTimeOffset time) => new() { Time = time };
+
+    /// <summary>Parses a moment; see <see cref="Syntax"/>. A time without a zone is refused, because the client's and the server's zones may differ.</summary>
+    public static bool TryParse(string? text, [NotNullWhen(true)] out Moment? moment)
+    {
+        (string duration, int factor) = text is [.. var days, 'd'] ? (days + "h", 24) : (text ?? "", 1);
+        if (long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long revision))
+        {
+            moment = FromRevision(revision);
+        }
+        else if (ApiDuration.TryParse(duration, out long ms) && ms < TimeSpan.MaxValue.TotalMilliseconds / 24)
+        {
+            moment = FromAge(TimeSpan.FromMilliseconds(ms * factor));
+        }
+        else
+        {
+            moment = Rfc3339().IsMatch(duration) && DateTimeOffset.TryParse(duration.ToUpperInvariant(), CultureInfo.InvariantCulture, out DateTimeOffset time)
+                ? FromTime(time) : null;
+        }
+
+        return moment is not null;
+    }
+
+    /// <summary>Formats a time as the API does: in UTC, with milliseconds.</summary>
+    public static string Format(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+
+    /// <summary>Replaces an age by the time that it means now. An age that reaches back before 1970 means 1970. Any other moment is returned as it is.</summary>
+    public Moment Fix(DateTimeOffset now) => Age is not { } age ? this : FromTime(age < now - DateTimeOffset.UnixEpoch ? now - age : DateTimeOffset.UnixEpoch);
+
+    /// <summary>The text that <see cref="TryParse"/> reads.</summary>
+    public override string ToString() => Revision?.ToString(CultureInfo.InvariantCulture)
+        ?? (Age is { } age ? ApiDuration.Format((long)age.TotalMilliseconds) : Format(Time!.Value));
+
+    [GeneratedRegex(@"\A[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,9})?([Zz]|[+-][0-9]{2}:[0-9]{2})\z")]
+    private static partial Regex Rfc3339();
+}

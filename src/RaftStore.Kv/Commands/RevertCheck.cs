@@ -1,0 +1,79 @@
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.Commands;
+
+/// <summary>Checks a <see cref="RevertCommand"/> before it changes anything: its condition, and the permissions, limits and quotas of its effects.</summary>
+internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
+{
+    private readonly KvState _state = entry.State;
+    private readonly SortedDictionary<QuotaTable.QuotaUsageMeter, QuotaUsageDelta> _usage = new(QuotaTable.InnermostFirst);
+    private KvResult? _refusal;
+    private long _growthBytes;
+    private long _putBytes;
+
+    internal long Puts { get; private set; }
+
+    internal long Deletes { get; private set; }
+
+    /// <summary>True if a revert writes a key, given its version at the target revision and its newest version.</summary>
+    internal static bool IsReverted(KeyVersion? target, KeyVersion current) => !DiffScan.HasLease(target, current) && DiffScan.Differs(target, current);
+
+    /// <summary>Adds a key that was written after the target revision.</summary>
+    /// <returns>False if the revert is refused.</returns>
+    internal bool Add(KeyVersion? target, KeyVersion current)
+    {
+        if (current.ModRevision > unchangedSince && !IsAlwaysLeased(target, current))
+        {
+            _refusal = entry.Unchanged(KvStatus.RangeChanged) with { Version = current.ModRevision };
+        }
+        else if (IsReverted(target, current))
+        {
+            _refusal = !entry.Permissions.MayWrite(current.Key) ? entry.Unchanged(KvStatus.Forbidden)
+                : target is { } old && (old.Key.Length > _state.Limits.MaxKeyBytes || old.AsSpan().ValueLength > _state.Limits.MaxValueBytes)
+                    ? entry.Unchanged(KvStatus.TooLarge) : null;
+            Count(current.Key, current.IsTombstone ? 0 : current.StoredBytes, target?.StoredBytes ?? 0);
+        }
+
+        return _refusal is null;
+    }
+
+    /// <summary>Call this after the last key.</summary>
+    /// <returns>The result if the revert is refused; otherwise null.</returns>
+    internal KvResult? Finish()
+    {
+        if (_refusal is not null)
+        {
+            return _refusal;
+        }
+
+        if (_usage.FirstOrDefault(usage => !usage.Key.Allows(usage.Value)).Key is { } exceeded)
+        {
+            return entry.Unchanged(KvStatus.PrefixQuotaReached) with { Quota = _state.Quotas.Refuse(exceeded) };
+        }
+
+        // No history is dropped before the entry ends. Until then, the restored values need memory beside their old versions.
+        long quotaBytes = _state.Limits.EffectiveQuotaBytes;
+        bool fits = _putBytes <= Math.Max(0, quotaBytes - _state.UsedBytes) + TransactionCost.PutBytesLimit(_state.Limits);
+        return Puts > 0 && !_state.HasCapacityFor(_growthBytes) ? entry.Unchanged(KvStatus.QuotaReached)
+            : !fits || Puts + Deletes > _state.Limits.MaxRangeKeys ? entry.Unchanged(KvStatus.RangeTooLarge) : null;
+    }
+
+    /// <summary>True if a key has a lease in every version that matters. Such a key cannot alter the revert, and a prefix with registrations would otherwise
+    /// never stand still.</summary>
+    private bool IsAlwaysLeased(KeyVersion? target, KeyVersion current) => target is not { Stamp.Lease: 0 }
+        && (current.IsTombstone ? _state.Versions[current.DeletedAddress] : current).Stamp.Lease != 0
+        && _state.Versions.Find(current.Key, ChangeId.EndOf(unchangedSince)) is not { IsTombstone: false, Stamp.Lease: 0 };
+
+    private void Count(ReadOnlySpan<byte> key, int bytesBefore, int bytesAfter)
+    {
+        QuotaUsageDelta growth = QuotaUsageDelta.Of(bytesBefore, bytesAfter);
+        _growthBytes += growth.Bytes + (growth.Keys * KvLimits.VersionOverheadBytes);
+        (Puts, Deletes, _putBytes) = bytesAfter > 0 ? (Puts + 1, Deletes, _putBytes + bytesAfter + KvLimits.VersionOverheadBytes) : (Puts, Deletes + 1, _putBytes);
+        for (QuotaTable.QuotaUsageMeter? meter = _state.Quotas.Innermost(key); meter is not null; meter = meter.Outer)
+        {
+            _usage[meter] = _usage.GetValueOrDefault(meter) + growth;
+        }
+    }
+}

@@ -1,0 +1,144 @@
+using System.Collections;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
+
+namespace RaftStore.Kv.Commands;
+
+/// <summary>Gives the keys of a prefix the values that they had at an earlier revision, in one new revision. A key is left alone if it has a lease, or had one
+/// at that revision. The values come from the history, so the entry is small however many keys it restores. Needs <see cref="RulesVersion.V7"/>.</summary>
+/// <param name="Prefix">Empty for all keys.</param>
+/// <param name="To">The revision to return to; at least 0.</param>
+/// <param name="UnchangedSince">The command fails if the prefix has changed after this revision, apart from keys with a lease. At least
+/// <paramref name="To"/>; <see cref="long.MaxValue"/> for no condition.</param>
+/// <remarks>The result counts the puts in <see cref="KvResult.Version"/>, and the deletes in <see cref="KvResult.Deleted"/>.
+/// <code>
+///  0  kind 24, format 1, flags 0, 0
+///  4  u32  bytes of the prefix
+///  8  i64  the revision to return to
+/// 16  i64  the revision of the condition
+/// 24  the prefix
+/// </code>
+/// </remarks>
+public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To, long UnchangedSince = long.MaxValue) : ICommand<RevertCommand>, IKvCommand
+{
+    private const byte Kind = 24;
+    private const int HeaderBytes = 24;
+
+    /// <summary>Copying and hashing this many bytes takes about as long as writing a small version.</summary>
+    private const int BytesPerStep = 16 << 10;
+
+    static byte ICommand<RevertCommand>.Kind => Kind;
+
+    /// <inheritdoc/>
+    public bool HasValidKeys => Prefix.Length <= HardLimits.MaxKeyBytes;
+
+    /// <inheritdoc/>
+    public int ValueBytes => 0;
+
+    internal KeyRange Range => KeyRange.Prefix(Prefix);
+
+    private bool IsValid => HasValidKeys && To >= 0 && UnchangedSince >= To;
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Encode()
+    {
+        byte[] command = [.. new byte[HeaderBytes], .. Prefix.Span];
+        CommandLayout.WriteStart(command, Kind);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), Prefix.Length);
+        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(8), To);
+        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(16), UnchangedSince);
+        return IsValid ? command : throw new ArgumentException("The revert's prefix is too long, or a revision is out of range.");
+    }
+
+    static bool ICommand<RevertCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
+
+    static string? ICommand<RevertCommand>.Read(ReadOnlySpan<byte> bytes, out RevertCommand command)
+    {
+        command = default;
+        if (bytes.Length < HeaderBytes || bytes[2] != 0 || bytes[3] != 0 || BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]) != bytes.Length - HeaderBytes)
+        {
+            return FormattableString.Invariant($"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} do not revert a prefix");
+        }
+
+        command = new RevertCommand(
+            bytes[HeaderBytes..].ToArray(), BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]), BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]));
+        return command.IsValid ? null : "a revert's prefix is too long, or its revision is out of range";
+    }
+
+    /// <remarks>The outcome reveals changes anywhere in the prefix, so the caller must be able to read all of it. <see cref="RevertCheck"/> checks the
+    /// permission to write each key.</remarks>
+    bool ICommand<RevertCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.MayRead(Range) && (permissions.MayWrite(Range) || permissions.Writable.Within(Range).Any());
+
+    KvResult ICommand<RevertCommand>.Apply(ApplyContext entry)
+    {
+        KvState state = entry.State;
+        if (To < state.CompactedRevision || To > state.Revision || (UnchangedSince > state.Revision && UnchangedSince != long.MaxValue))
+        {
+            return entry.Unchanged(To < state.CompactedRevision ? KvStatus.AlreadyCompacted : KvStatus.FutureRevision);
+        }
+
+        entry.ContinueWith(CheckAndExecute(entry));
+        return entry.Result;
+    }
+
+    private IEnumerator CheckAndExecute(ApplyContext entry)
+    {
+        (KvState state, long revision) = (entry.State, entry.State.Revision);
+        RevertCheck check = new(entry, UnchangedSince);
+        DiffVisitor add = check.Add;
+        for (DiffScan scan = new(state.Versions, Range, To, revision); !scan.IsOver && scan.VisitBatch(add, RangeScan.KeysPerStep / 4);)
+        {
+            state.Steps++;
+            yield return null;
+        }
+
+        if (check.Finish() is { } refusal)
+        {
+            entry.Result = refusal;
+            yield break;
+        }
+
+        // Versions stay where they are until the entry ends, so they can be used after the visitor has returned.
+        List<(KeyVersion? Target, KeyVersion Current)> changes = [];
+        DiffVisitor collect = (target, current) =>
+        {
+            if (RevertCheck.IsReverted(target, current))
+            {
+                changes.Add((target, current));
+            }
+
+            return true;
+        };
+
+        for (DiffScan scan = new(state.Versions, Range, To, revision); !scan.IsOver; changes.Clear())
+        {
+            scan.VisitBatch(collect, RangeScan.KeysPerStep / 4);
+            yield return null;
+            foreach ((KeyVersion? target, KeyVersion current) in changes)
+            {
+                Restore(state, target, current);
+                for (int bytes = target?.StoredBytes ?? 0; bytes >= 0; bytes -= BytesPerStep)
+                {
+                    yield return null;
+                }
+            }
+        }
+
+        entry.Result = new KvResult(KvStatus.Done, state.Revision, check.Puts, check.Deletes, null);
+    }
+
+    private static void Restore(KvState state, KeyVersion? target, KeyVersion current)
+    {
+        KeyLookupResult was = state.Versions.Find(current.Key);
+        if (target is { } old)
+        {
+            state.Put(was, old.Key, old.Value);
+        }
+        else
+        {
+            state.Delete(was);
+        }
+    }
+}

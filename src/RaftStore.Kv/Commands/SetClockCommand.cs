@@ -1,0 +1,58 @@
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.Commands;
+
+/// <summary>Gives the time of day at this entry's cluster time. Later revisions take their times from it. The leader proposes the command before its first
+/// write, and whenever its clock steps. Needs <see cref="RulesVersion.V7"/>.</summary>
+/// <param name="Term">The leader's term.</param>
+/// <param name="TimeMs">Milliseconds since 1970, from 1 to <see cref="Attribution.MaxTimeMs"/>.</param>
+/// <remarks>
+/// <code>
+///  0  kind 23, format 1, flags 0, 0
+///  4  u32  how many numbers follow
+///  8  i64  the term
+/// 16  i64  the time
+/// </code>
+/// </remarks>
+public readonly record struct SetClockCommand(long Term, long TimeMs) : ICommand<SetClockCommand>, IKvCommand
+{
+    private const byte Kind = 23;
+
+    static byte ICommand<SetClockCommand>.Kind => Kind;
+
+    static bool ICommand<SetClockCommand>.IsRequest => false;
+
+    /// <inheritdoc/>
+    public bool HasValidKeys => true;
+
+    /// <inheritdoc/>
+    public int ValueBytes => 0;
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, Term, TimeMs);
+
+    static bool ICommand<SetClockCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+
+    static string? ICommand<SetClockCommand>.Read(ReadOnlySpan<byte> bytes, out SetClockCommand command)
+    {
+        command = default;
+        if (CommandLayout.CheckNumbers(bytes, 2) is { } error)
+        {
+            return error;
+        }
+
+        command = new SetClockCommand(CommandLayout.NumberAt(bytes, 0), CommandLayout.NumberAt(bytes, 1));
+        return command is { Term: > 0, TimeMs: > 0 and <= Attribution.MaxTimeMs } ? null : "a clock has an impossible term or time";
+    }
+
+    bool ICommand<SetClockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;
+
+    KvResult ICommand<SetClockCommand>.Apply(ApplyContext entry)
+    {
+        KvState state = entry.State;
+        state.Clock.Add(new ClockPeriod(state.Revision + 1, Term, state.ClusterTimeMs, TimeMs));
+        return entry.Unchanged(KvStatus.Done);
+    }
+}

@@ -1,0 +1,101 @@
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.History;
+
+/// <summary>What made a change.</summary>
+public enum AuthorKind
+{
+    /// <summary>The change was made before authors were recorded.</summary>
+    Unknown,
+
+    /// <summary>A caller, while authentication was off.</summary>
+    Anonymous,
+
+    /// <summary>A user.</summary>
+    User,
+
+    /// <summary>A machine token.</summary>
+    Token,
+
+    /// <summary>A lease expired.</summary>
+    LeaseExpiry,
+
+    /// <summary>A node, which cleaned up after a request.</summary>
+    Cluster,
+}
+
+/// <summary>The author of a change.</summary>
+/// <param name="Name">The name of the user or token; otherwise the kind in words.</param>
+public readonly record struct Author(AuthorKind Kind, string Name);
+
+/// <summary>Finds the times and authors of revisions, and the revision of a time.</summary>
+public static class Timeline
+{
+    /// <summary>Names the author of a change, even if the account has been deleted.</summary>
+    public static Author AuthorOf(this KvView view, Attribution change) => change.IsKnown ? view.AuthorOf(change.Account) : new(AuthorKind.Unknown, "unknown");
+
+    /// <summary>Names an account, as in <see cref="Attribution.Account"/>.</summary>
+    public static Author AuthorOf(this KvView view, long account) => account switch
+    {
+        Attribution.LeaseExpiry => new(AuthorKind.LeaseExpiry, "lease expiry"),
+        0 => new(AuthorKind.Anonymous, "anonymous"),
+        AuthAccount.ClusterNumber => new(AuthorKind.Cluster, "cluster"),
+        _ => (view.Table<AuthView>().Find(account) ?? view.Table<FormerAccountsView>().Accounts.GetValueOrDefault(account)) is { } found
+            ? new(found.IsToken ? AuthorKind.Token : AuthorKind.User, found.Name)
+            : new(AuthorKind.Unknown, FormattableString.Invariant($"deleted account {account}")),
+    };
+
+    /// <summary>True if the clock that dated a revision disagrees with a later clock by more than a second.</summary>
+    public static bool IsTimeInDoubt(this KvView view, long revision) => view.Table<ClockView>().History.IsInDoubt(revision);
+
+    /// <summary>The first revision that can be found by its time; null until a leader has given the time of day.</summary>
+    public static long? FirstDatedRevision(this KvView view) => view.Table<ClockView>().History.Periods is [var first, ..] ? first.FirstRevision : null;
+
+    /// <summary>Finds the revision that was the newest at a time. Checks no permission. O(log n).</summary>
+    /// <param name="timeMs">Milliseconds since 1970.</param>
+    /// <returns>The first and the last candidate. They differ if a clock was wrong, or if revisions have no time. Of several revisions with the same keys and
+    /// values, the newest is given. A candidate may be compacted.</returns>
+    public static (long First, long Last) RevisionsAt(this KvReader reader, long timeMs)
+    {
+        (KvView view, VersionStore store) = (reader.View, reader.Store);
+        (ClockView clock, long dropped) = (view.Table<ClockView>(), view.Summary.DroppedRevision);
+        ClockBounds bounds = clock.History.Locate(timeMs);
+        using StoreLock.LockScope scope = store.EnterRead(ChangeId.EndOf(dropped));
+        return (Find(bounds.MinClusterMs), Find(bounds.MaxClusterMs));
+
+        long Find(long clusterMs)
+        {
+            long next = store.FindEventAfter(ChangeId.EndOf(dropped));
+            for (long high = view.ChangeCount; next < high;)
+            {
+                long middle = (next + high) >> 1;
+                (next, high) = store.EventAt(middle).Stamp.ClusterTimeMs > clusterMs ? (next, middle) : (middle + 1, high);
+            }
+
+            long revision = Math.Clamp(clusterMs < clock.DroppedMs ? 0 : RevisionBefore(next), bounds.MinRevision, bounds.MaxRevision);
+            return revision < dropped ? revision : RevisionBefore(store.FindEventAfter(ChangeId.EndOf(revision)));
+        }
+
+        long RevisionBefore(long position) => position < view.ChangeCount ? store.EventAt(position).ModRevision - 1 : view.Revision;
+    }
+
+    /// <summary>The time of the first change after a readable revision, in milliseconds since 1970; 0 if there is none, or if its time is unknown.</summary>
+    public static long TimeAfter(this KvReader reader, long revision)
+    {
+        using StoreLock.LockScope scope = reader.Store.EnterRead(ChangeId.EndOf(revision));
+        long next = reader.Store.FindEventAfter(ChangeId.EndOf(revision));
+        return next < reader.View.ChangeCount ? reader.Store.EventAt(next).Stamp.Attribution.TimeMs : 0;
+    }
+
+    /// <summary>The parts of a range that a view's account may read, in order.</summary>
+    /// <exception cref="AccessDeniedException">The account may read nothing in the range.</exception>
+    internal static KeyRange[] ReadableParts(this KvView view, KeyRange range)
+    {
+        KeyRange[] parts = view.MayRead(range) ? [range] : [.. view.Permissions.Readable.Within(range)];
+        view.Demand(parts.Length > 0);
+        return parts;
+    }
+}

@@ -1,0 +1,136 @@
+using System.Collections.Immutable;
+
+namespace RaftStore.Kv.Tables;
+
+/// <summary>A run of revisions whose times come from one leader's clock, without a step. A record holds the four fields, each an i64.</summary>
+/// <param name="ClusterTimeMs">The cluster time at which the period began.</param>
+/// <param name="TimeMs">The leader's time of day at that moment, in milliseconds since 1970.</param>
+internal readonly record struct ClockPeriod(long FirstRevision, long Term, long ClusterTimeMs, long TimeMs)
+{
+    private const int RecordBytes = 32;
+
+    /// <summary>The time of day minus the cluster time.</summary>
+    internal long OffsetMs => TimeMs - ClusterTimeMs;
+
+    internal static ClockPeriod? Read(ReadOnlySpan<byte> record) => record.Length == RecordBytes
+        && new ClockPeriod(NumberAt(record, 0), NumberAt(record, 1), NumberAt(record, 2), NumberAt(record, 3))
+            is { FirstRevision: > 1, Term: > 0, ClusterTimeMs: >= 0, TimeMs: > 0 and <= Attribution.MaxTimeMs } period ? period : null;
+
+    internal byte[] ToRecord()
+    {
+        byte[] record = new byte[RecordBytes];
+        BinaryPrimitives.WriteInt64LittleEndian(record, FirstRevision);
+        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(8), Term);
+        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(16), ClusterTimeMs);
+        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(24), TimeMs);
+        return record;
+    }
+
+    private static long NumberAt(ReadOnlySpan<byte> record, int position) => BinaryPrimitives.ReadInt64LittleEndian(record[(position * sizeof(long))..]);
+}
+
+/// <summary>Where a time of day may lie: within a span of cluster time, and within a span of revisions. All bounds are inclusive.</summary>
+internal readonly record struct ClockBounds(long MinClusterMs, long MaxClusterMs, long MinRevision, long MaxRevision);
+
+/// <summary>The periods of the leaders' clocks, oldest first, and which of them are in doubt. Immutable and thread-safe.</summary>
+/// <remarks>If all clocks are right, the offset from cluster time is constant within a term. It grows at an election, because cluster time stands still from
+/// the old leader's last entry until then. Any other change means that a clock was wrong. The newest period counts as right, so a clock that was wrong for a
+/// while casts no doubt on later times.</remarks>
+internal sealed class ClockHistory
+{
+    /// <summary>Only an election or a step of the clock, followed by a write, adds a period. Older revisions keep their times, but cannot be found by
+    /// them.</summary>
+    internal const int MaxPeriods = 1024;
+
+    /// <summary>Clocks that differ by no more than this count as equal.</summary>
+    internal const long ToleranceMs = 1000;
+
+    internal static readonly ClockHistory Empty = new([], 0);
+
+    /// <summary>How many earlier periods may show that a clock was behind.</summary>
+    private const int Witnesses = 16;
+
+    private bool[]? _doubts;
+
+    private ClockHistory(ImmutableArray<ClockPeriod> periods, UInt128 hash) => (Periods, Hash) = (periods, hash);
+
+    internal ImmutableArray<ClockPeriod> Periods { get; }
+
+    /// <summary>The sum of the periods' hashes.</summary>
+    internal UInt128 Hash { get; }
+
+    private bool[] Doubts => _doubts ??= FindDoubts();
+
+    /// <summary>Appends a period. It replaces the last one if that has no revision.</summary>
+    internal ClockHistory With(ClockPeriod period)
+    {
+        int removed = Periods is [.., var last] && last.FirstRevision == period.FirstRevision ? Periods.Length - 1 : Periods.Length == MaxPeriods ? 0 : -1;
+        UInt128 hash = unchecked(Hash + Hash128.Of(period.ToRecord()) - (removed < 0 ? 0 : Hash128.Of(Periods[removed].ToRecord())));
+        return new ClockHistory((removed < 0 ? Periods : Periods.RemoveAt(removed)).Add(period), hash);
+    }
+
+    /// <summary>True if the clock that dated a revision disagrees with a later one.</summary>
+    internal bool IsInDoubt(long revision)
+    {
+        int after = 0;
+        for (int high = Periods.Length; after < high;)
+        {
+            int middle = (after + high) >> 1;
+            (after, high) = Periods[middle].FirstRevision > revision ? (after, middle) : (middle + 1, high);
+        }
+
+        return after > 0 && Doubts[after - 1];
+    }
+
+    /// <summary>Bounds a time of day, by every clock that may have been right at that time.</summary>
+    internal ClockBounds Locate(long timeMs)
+    {
+        if (Periods.IsEmpty)
+        {
+            return new ClockBounds(long.MinValue, long.MaxValue, 1, long.MaxValue);
+        }
+
+        // The time lies between the beginnings of two periods that are not in doubt.
+        int before = Periods.Length - 1;
+        while (before >= 0 && (Doubts[before] || Periods[before].TimeMs > timeMs))
+        {
+            before--;
+        }
+
+        int after = Array.IndexOf(Doubts, false, before + 1);
+        long lastRevision = after < 0 ? long.MaxValue : Periods[before + 1].FirstRevision - 1;
+        if (before >= 0 && timeMs - Periods[before].OffsetMs is var clusterMs && (after <= before + 1 || clusterMs < Periods[before + 1].ClusterTimeMs))
+        {
+            return new ClockBounds(clusterMs, clusterMs, 1, lastRevision);
+        }
+
+        long[] candidates = [.. Periods[Math.Max(before, 0)..(after + 1)].Select(period => timeMs - period.OffsetMs)];
+        long maxRevision = Periods[after].FirstRevision - 1;
+
+        // Before the first period, no revision has a time.
+        return before < 0 && candidates.Min() < Periods[0].ClusterTimeMs
+            ? new ClockBounds(long.MinValue, Math.Max(candidates.Max(), Periods[0].ClusterTimeMs), 1, maxRevision)
+            : new ClockBounds(candidates.Min(), candidates.Max(), lastRevision, maxRevision);
+    }
+
+    private bool[] FindDoubts()
+    {
+        bool[] doubts = new bool[Periods.Length];
+        for (int i = Periods.Length - 2, trusted = i + 1; i >= 0; i--)
+        {
+            long growthMs = Periods[trusted].OffsetMs - Periods[i].OffsetMs;
+            doubts[i] = growthMs < -ToleranceMs || (growthMs > ToleranceMs && (Periods[i].Term == Periods[trusted].Term || WasBehind(i, trusted)));
+            trusted = doubts[i] ? trusted : i;
+        }
+
+        return doubts;
+    }
+
+    /// <summary>True if the offset fell before a period, and has about returned since. Otherwise the growth looks like a time without a leader.</summary>
+    private bool WasBehind(int index, int trusted)
+    {
+        (long ownMs, long laterMs) = (Periods[index].OffsetMs, Periods[trusted].OffsetMs);
+        return Periods[Math.Max(0, index - Witnesses)..index]
+            .Any(earlier => earlier.OffsetMs > ownMs + ToleranceMs && Math.Abs(laterMs - earlier.OffsetMs) < (laterMs - ownMs) / 2);
+    }
+}

@@ -1,0 +1,44 @@
+using RaftStore.Node.Loop;
+using RaftStore.Node.StateMachine;
+
+namespace RaftStore.Node.Jobs;
+
+/// <summary>Tells the state machine the leader's time of day, before the first write of a term and whenever the clock steps. Event loop only.</summary>
+/// <remarks>The command goes straight to the Raft core, and this component runs before the write path, so no write can overtake it.</remarks>
+internal sealed class ClockProposer(LoopContext context, LogState log, Applier applier) : LoopComponent
+{
+    /// <summary>A smaller step of the clock, or drift, is not worth a log entry.</summary>
+    private const long MaxErrorMs = 100;
+
+    private (long Term, long OffsetMs) _proposed;
+
+    public override void Submit()
+    {
+        context.HoldsWrites = false;
+        if (!context.IsLeader || context.Options.TimeOfDayOffsetMs is not { } readOffsetMs)
+        {
+            return;
+        }
+
+        context.Core.ProposalTimeMs = context.NowMs;
+        if (context.Rules < RulesVersion.V7)
+        {
+            // An entry that is not applied yet may raise the rules. Writes after it would get no time, or that of the previous leader's clock.
+            context.HoldsWrites = context.Rules == RulesVersion.None || applier.Last.Term < context.Core.Term;
+            return;
+        }
+
+        long offsetMs = readOffsetMs();
+        if (_proposed.Term == context.Core.Term && Math.Abs(offsetMs - _proposed.OffsetMs) <= MaxErrorMs)
+        {
+            return;
+        }
+
+        ReadOnlyMemory<byte> command = new SetClockCommand(context.Core.Term, Math.Clamp(context.NowMs + offsetMs, 1, Attribution.MaxTimeMs)).Encode();
+        if (log.HasSpaceFor(LogState.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace: true)
+            && context.Core.Propose([command]).Status == ProposeStatus.Appended)
+        {
+            _proposed = (context.Core.Term, offsetMs);
+        }
+    }
+}

@@ -1,0 +1,150 @@
+using RaftStore.Contracts;
+using RaftStore.Kv.History;
+using RaftStore.Server.Middleware;
+using RaftStore.Services.History;
+using static RaftStore.Server.Middleware.Parameters;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Who changed what, and when; and undo.</summary>
+internal sealed class HistoryEndpoints(KvService store, HistoryService history, BodyReader bodies, CommonHeaders common)
+{
+    private const int DefaultRevisions = 100;
+    private const int DefaultChanges = 10;
+
+    public void Map(IEndpointRouteBuilder app)
+    {
+        RouteGroupBuilder routes = app.MapApiGroup("History", "history", RequiredPermission.Keys).WithOwnQueryCheck();
+        routes.MapGet("/v1/revision", FindAsync).RequirePermission(RequiredPermission.Authenticated)
+            .Describe<MomentResponse>("Find the revision of a moment", KeyQuery.Find.Rows);
+        routes.MapGet("/v1/changes", ListAsync)
+            .Describe<ChangeLogResponse>("List the revisions that changed a range, with their times and authors", KeyQuery.Log.Rows);
+        routes.MapGet("/v1/diff", DiffAsync)
+            .Describe<DiffResponse>("List the keys that differ between two moments", KeyQuery.Diff.Rows);
+        routes.MapGet("/v1/revert", PreviewAsync).WithMetricName("revert")
+            .Describe<RevertResponse>("Show what a revert would do", KeyQuery.Preview.Rows);
+        routes.MapPost("/v1/revert", RevertAsync).WithMetricName("revert")
+            .Describe<RevertRequest, RevertResponse>("Put a prefix back as it was at a moment", KeyQuery.Revert.Rows);
+    }
+
+    /// <summary>Handles <c>GET /v1/revision</c>.</summary>
+    private ValueTask<Problem?> FindAsync(HttpContext context, ApiRequest request) => ReadAsync(
+        context, request, KeyQuery.Find.Check(request.Target), read => new(Respond(context, history.Find(read, AtMoment.Of(request.Target)), read.View!.Revision)));
+
+    /// <summary>Handles <c>GET /v1/changes</c>.</summary>
+    private ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request) => ReadAsync(context, request, KeyQuery.Log.Check(request.Target), async read =>
+    {
+        RequestTarget target = request.Target;
+        ChangeLogQuery query = new(
+            RangeOf(target), Since.Of(target), Until.Of(target), (int?)Limit.Of(target) ?? DefaultRevisions, (int?)Changes.Of(target) ?? DefaultChanges);
+        return Respond(context, await history.ListAsync(request.Call, read, query), read.View!.Revision);
+    });
+
+    /// <summary>Handles <c>GET /v1/diff</c>.</summary>
+    private ValueTask<Problem?> DiffAsync(HttpContext context, ApiRequest request)
+    {
+        RequestTarget target = request.Target;
+        DiffCursor? cursor = null;
+        Problem? malformed = KeyQuery.Diff.Check(target) ?? Require(target, From) ?? ParseCursor(Cursor.Of(target), out cursor);
+        return ReadAsync(context, request, malformed, async read =>
+        {
+            DiffQuery query = new(RangeOf(target), From.Of(target)!, To.Of(target), (int?)Limit.Of(target) ?? MaxLimit, KeysOnly.IsSet(target), cursor);
+            (DiffPage? page, long from, long to, Problem? problem) = await history.DiffAsync(request.Call, read, query);
+            problem ??= await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(page!.LongestBytes));
+            if (problem is null)
+            {
+                await WriteDiffAsync(context.Response, target, read.Reader!, page!, (from, to));
+            }
+
+            return problem;
+        });
+    }
+
+    /// <summary>Handles <c>GET /v1/revert</c>.</summary>
+    private async ValueTask<Problem?> PreviewAsync(HttpContext context, ApiRequest request)
+    {
+        RequestTarget target = request.Target;
+        return KeyQuery.Preview.Check(target) ?? Require(target, Prefix) ?? Require(target, To) ?? context.CheckSendBuffer()
+            ?? Respond(context, await history.PreviewAsync(request.Call, Prefix.Of(target), To.Of(target)!));
+    }
+
+    /// <summary>Handles <c>POST /v1/revert</c>.</summary>
+    private async ValueTask<Problem?> RevertAsync(HttpContext context, ApiRequest request)
+    {
+        if ((KeyQuery.Revert.Check(request.Target) ?? Require(request.Target, Prefix)) is { } malformed)
+        {
+            return malformed;
+        }
+
+        (RevertRequest body, Problem? invalid) = await bodies.ReadJsonAsync<RevertRequest>(context, request);
+        if (invalid is not null || !Moment.TryParse(body.To, out Moment? to))
+        {
+            return invalid ?? JsonBody.Invalid($"'to' must be {Moment.Syntax}.");
+        }
+
+        request.Audit?.NoteAbout($"revert to {to}");
+        return Respond(context, await history.RevertAsync(request.Call, Prefix.Of(request.Target), to, body.UnchangedSince));
+    }
+
+    private static Kv.KeyRange RangeOf(RequestTarget target) => Key.Of(target) is { } key ? Kv.KeyRange.Only(key) : KeyQuery.RangeOf(target);
+
+    private static Problem? Require(RequestTarget target, Parameter parameter) =>
+        parameter.IsIn(target) ? null : Parameter.Invalid($"'{parameter.Name}' is missing. {parameter.Description}");
+
+    /// <summary>Parses <c>REVISION.OFFSET</c>.</summary>
+    private static Problem? ParseCursor(string? text, out DiffCursor? cursor)
+    {
+        cursor = text?.Split('.') is [var left, var right] && long.TryParse(left, NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
+            && long.TryParse(right, NumberStyles.None, CultureInfo.InvariantCulture, out long offset) ? new DiffCursor(revision, offset) : null;
+        return text is null || cursor is not null ? null : new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it.");
+    }
+
+    private Problem? Respond(HttpContext context, (RevertResponse? Body, Problem? Problem) outcome) => Respond(context, outcome, outcome.Body?.Revision);
+
+    private Problem? Respond<T>(HttpContext context, (T? Body, Problem? Problem) outcome, long? revision)
+        where T : class => outcome.Problem ?? common.WriteJson(context.Response, outcome.Body!, revision);
+
+    /// <summary>Responds from a reader that checks the caller's permissions, unless the query is malformed.</summary>
+    private async ValueTask<Problem?> ReadAsync(HttpContext context, ApiRequest request, Problem? malformed, Func<ReadOutcome, ValueTask<Problem?>> respond)
+    {
+        if (malformed is not null)
+        {
+            return malformed;
+        }
+
+        using ReadOutcome read = await store.ScanAsync(request.Call, KeyQuery.ConstraintsOf(request.Target) with { At = null, IsInspection = true });
+        return KvReadHandler.SetStaleness(context.Response, read) ?? context.CheckSendBuffer() ?? await respond(read);
+    }
+
+    /// <summary>Writes a <see cref="DiffResponse"/>, with one value in memory at a time.</summary>
+    private async ValueTask WriteDiffAsync(HttpResponse response, RequestTarget target, KvReader reader, DiffPage page, (long From, long To) revisions)
+    {
+        (bool keysOnly, bool utf8) = (KeysOnly.IsSet(target), IsUtf8(target));
+        common.Apply(response, reader.View.Revision);
+        response.ContentType = MediaTypes.Json;
+        PipeWriter writer = response.BodyWriter;
+        string cursor = page.Next is { } next ? string.Create(CultureInfo.InvariantCulture, $"\"cursor\":\"{next.Revision}.{next.Offset}\",") : "";
+        writer.Write(System.Text.Encoding.ASCII.GetBytes(
+            string.Create(CultureInfo.InvariantCulture, $$"""{"from":{{revisions.From}},"to":{{revisions.To}},{{cursor}}"changes":""")));
+        if (await response.WriteListAsync(page.Keys, WriteKeyAsync))
+        {
+            writer.Write("}"u8);
+        }
+
+        async ValueTask<bool> WriteKeyAsync(byte[] key)
+        {
+            int maxValueBytes = keysOnly ? 0 : int.MaxValue;
+            bool hasBefore = reader.TryGet(key, revisions.From, maxValueBytes, out Kv.KvItem item, out _, out _);
+            writer.Write(hasBefore ? "{\"before\":"u8 : "{"u8);
+            bool isOpen = !hasBefore || await writer.WriteItemAsync(item, keysOnly, utf8);
+            if (isOpen && reader.TryGet(key, revisions.To, maxValueBytes, out item, out _, out _))
+            {
+                writer.Write(hasBefore ? ",\"after\":"u8 : "\"after\":"u8);
+                isOpen = await writer.WriteItemAsync(item, keysOnly, utf8);
+            }
+
+            writer.Write("}"u8);
+            return isOpen;
+        }
+    }
+}

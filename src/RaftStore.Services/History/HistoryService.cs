@@ -1,0 +1,176 @@
+using RaftStore.Contracts;
+using RaftStore.Kv;
+using RaftStore.Kv.History;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Fairness;
+using RaftStore.Services.Keys;
+
+namespace RaftStore.Services.History;
+
+/// <summary>A request for one page of the log.</summary>
+/// <param name="Since">Only later revisions are listed; null for the whole history.</param>
+/// <param name="Until">The newest revision to list; null for now.</param>
+/// <param name="MaxRevisions">The most revisions on the page.</param>
+/// <param name="MaxChanges">The most changes to list for each revision.</param>
+internal sealed record ChangeLogQuery(KeyRange Range, Moment? Since, Moment? Until, int MaxRevisions, int MaxChanges);
+
+/// <summary>A request for one page of a diff.</summary>
+/// <param name="To">Null for now.</param>
+/// <param name="Cursor">Where the page begins; null for the first page.</param>
+internal sealed record DiffQuery(KeyRange Range, Moment From, Moment? To, int MaxKeys, bool KeysOnly, DiffCursor? Cursor);
+
+/// <summary>Lists changes, compares two moments, and reverts prefixes. Long scans take turns with other work. Thread-safe.</summary>
+/// <remarks>The methods throw <see cref="AccessDeniedException"/> if the caller may read none of the keys, and <see cref="RevisionCompactedException"/> if the
+/// history is compacted during a scan. A reader must come from <see cref="KvService.ScanAsync"/>.</remarks>
+internal sealed class HistoryService(KvService store, FairQueuing fairness, ReplicaHost host, ServerSettings settings)
+{
+    /// <summary>A step takes about 100 microseconds.</summary>
+    private const int StepsPerTimeSlice = 8;
+
+    /// <summary>Describes the revision of a moment.</summary>
+    public (MomentResponse? Response, Problem? Problem) Find(in ReadOutcome read, Moment? moment) => Resolve(read, moment, out long revision) is { } problem
+        ? (null, problem) : (new MomentResponse(revision, read.View!.CompactedRevision, TimeOf(read.Reader!.TimeAfter(revision))), null);
+
+    /// <summary>Reads one page of the log.</summary>
+    public async ValueTask<(ChangeLogResponse? Response, Problem? Problem)> ListAsync(ServiceCallContext call, ReadOutcome read, ChangeLogQuery query)
+    {
+        KvView view = read.View!;
+        long since = view.CompactedRevision;
+        if ((Resolve(read, query.Until, out long until) ?? (query.Since is null ? null : Resolve(read, query.Since, out since))) is { } problem)
+        {
+            return (null, problem);
+        }
+
+        ChangeLogPage page = new(read.Reader!, query.Range, since, until, query.MaxRevisions, query.MaxChanges);
+        await RunAsync(call, page.Step);
+        return (new ChangeLogResponse(since, [.. page.Revisions.Select(revision => Describe(revision, view))], page.Next), null);
+    }
+
+    /// <summary>Finds one page of a diff. The caller reads the page's values from the same reader.</summary>
+    public async ValueTask<(DiffPage? Page, long From, long To, Problem? Problem)> DiffAsync(ServiceCallContext call, ReadOutcome read, DiffQuery query)
+    {
+        long to = 0;
+        if ((Resolve(read, query.From, out long from) ?? Resolve(read, query.To, out to)) is { } problem)
+        {
+            return (null, 0, 0, problem);
+        }
+
+        byte[]? firstKey = null;
+        if (query.Cursor is { } cursor && (firstKey = DiffPage.FindKey(read.Reader!, query.Range, cursor)) is null)
+        {
+            return (null, 0, 0, new Problem(ProblemType.InvalidCursor,
+                "The cursor belongs to another diff. Keep the range, pass the first page's revisions as 'from' and 'to', or start again without it."));
+        }
+
+        DiffPage page = new(read.Reader!, query.Range, (from, to), query.MaxKeys, query.KeysOnly, firstKey);
+        await RunAsync(call, page.Step);
+        return (page, from, to, null);
+    }
+
+    /// <summary>Says what a revert would do now.</summary>
+    public async ValueTask<(RevertResponse? Response, Problem? Problem)> PreviewAsync(ServiceCallContext call, ReadOnlyMemory<byte> prefix, Moment to)
+    {
+        (RevertPreview? preview, Problem? problem) = await ScanAsync(call, prefix, to);
+        return (preview is null ? null : Describe(preview), problem);
+    }
+
+    /// <summary>Reverts a prefix, in one revision.</summary>
+    /// <param name="unchangedSince">See <see cref="RevertCommand.UnchangedSince"/>; null for no condition.</param>
+    public async ValueTask<(RevertResponse? Response, Problem? Problem)> RevertAsync(
+        ServiceCallContext call, ReadOnlyMemory<byte> prefix, Moment to, long? unchangedSince)
+    {
+        (RevertPreview? preview, Problem? problem) = await ScanAsync(call, prefix, to);
+
+        // The request may be a retry of a revert that was applied before its target was compacted. Only the state machine knows.
+        bool mayBeRetry = problem?.Type == ProblemType.Compacted && call.Guard?.OnceKey is not null;
+        if ((preview?.To ?? (mayBeRetry ? to.Revision : null)) is not { } revision)
+        {
+            return (null, problem);
+        }
+
+        if (unchangedSince < revision)
+        {
+            return (null, new Problem(ProblemType.InvalidRequest, $"'unchangedSince' must be at least the revision to return to, which is {revision}."));
+        }
+
+        ChangeOutcome outcome = await store.RevertAsync(call, new RevertCommand(prefix, revision, unchangedSince ?? long.MaxValue), preview?.Written ?? 0);
+        KvResult result = outcome.Result;
+        return outcome.Problem is null
+            ? (new RevertResponse(result.Revision, revision, result.Version, result.Deleted, preview?.Leased ?? 0, preview?.LeasedKeys ?? []), null)
+            : (null, result.Status switch
+            {
+                KvStatus.AlreadyCompacted => problem ?? outcome.Problem,
+                KvStatus.RangeTooLarge => new Problem(ProblemType.RangeTooLarge,
+                    "The revert changes more keys than the setting rangeKeysMax allows, or the store has no space for its values beside their old versions. "
+                    + "Nothing was changed. Revert longer prefixes, one at a time."),
+                _ => outcome.Problem,
+            });
+    }
+
+    /// <summary>The name of an author's kind in the API.</summary>
+    public static string NameOf(AuthorKind kind) => kind switch
+    {
+        AuthorKind.Unknown => "unknown",
+        AuthorKind.Anonymous => "anonymous",
+        AuthorKind.User => "user",
+        AuthorKind.Token => "token",
+        AuthorKind.LeaseExpiry => "lease-expiry",
+        AuthorKind.Cluster => "cluster",
+        _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "Unknown kind of author."),
+    };
+
+    /// <summary>Converts milliseconds since 1970; null for 0, which means unknown.</summary>
+    public static DateTimeOffset? TimeOf(long timeMs) => timeMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(timeMs);
+
+    private static RevertResponse Describe(RevertPreview preview) =>
+        new(preview.Revision, preview.To, preview.Puts, preview.Deletes, preview.Leased, preview.LeasedKeys);
+
+    private static RevisionChanges Describe(LoggedRevision logged, KvView view)
+    {
+        Author author = view.AuthorOf(logged.Attribution);
+        IEnumerable<KeyChange> changes = logged.Changes.Select(change =>
+            new KeyChange(change.Version > 0 ? "put" : change.Lease == 0 ? "delete" : "expire", change.Key, change.Version, change.ValueBytes, change.Lease));
+        return new RevisionChanges(logged.Revision, author.Name, NameOf(author.Kind), logged.Puts, logged.Deletes, [.. changes],
+            TimeOf(logged.Attribution.TimeMs), view.IsTimeInDoubt(logged.Revision));
+    }
+
+    private async ValueTask<(RevertPreview? Preview, Problem? Problem)> ScanAsync(ServiceCallContext call, ReadOnlyMemory<byte> prefix, Moment to)
+    {
+        using ReadOutcome read = await store.ScanAsync(call, default);
+        if (read.View is { Rules: < RulesVersion.V7 } && read.Problem is null)
+        {
+            return (null, new Problem(ProblemType.NotSupported, "A revert needs rules version 7. Upgrade all members, then run kvctl upgrade finalize."));
+        }
+
+        long revision = 0;
+        if ((read.Problem ?? Resolve(read, to, out revision)) is { } problem)
+        {
+            return (null, problem);
+        }
+
+        RevertPreview preview = new(read.Reader!, prefix, revision);
+        await RunAsync(call, () => preview.Step() && preview.Written <= settings.MaxRequestCost);
+        return preview.Written <= settings.MaxRequestCost ? (preview, null) : (null, new Problem(ProblemType.RangeTooLarge,
+            $"More than {settings.MaxRequestCost} keys of the prefix were written since then, which is what --request-cost-limit allows. "
+            + "Revert longer prefixes, one at a time.")
+        {
+            IsOfThisNode = true,
+        });
+    }
+
+    /// <param name="moment">Null for now.</param>
+    private Problem? Resolve(in ReadOutcome read, Moment? moment, out long revision)
+    {
+        revision = read.View!.Revision;
+        return moment is null ? null : MomentResolver.Resolve(read.Reader!, moment, host.Time.GetUtcNow(), isStale: read.StalenessMs >= 0, out revision);
+    }
+
+    private async ValueTask RunAsync(ServiceCallContext call, Func<bool> step)
+    {
+        for (int steps = 1; step(); steps++)
+        {
+            await (steps % StepsPerTimeSlice == 0 ? fairness.NextTimeSlice(call.Caller) : default);
+        }
+    }
+}

@@ -1,0 +1,63 @@
+using RaftStore.Contracts;
+using RaftStore.Kv;
+using RaftStore.Kv.History;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Keys;
+
+/// <summary>Finds the revision of a moment, or explains which revisions can be read instead.</summary>
+internal static class MomentResolver
+{
+    /// <summary>Finds a readable revision.</summary>
+    /// <param name="now">This node's time of day, from which an age counts.</param>
+    /// <param name="isStale">True if this node may be behind.</param>
+    /// <returns>The error, or null.</returns>
+    public static Problem? Resolve(KvReader reader, Moment moment, DateTimeOffset now, bool isStale, out long revision)
+    {
+        KvView view = reader.View;
+        if (moment.Fix(now).Time is not { } time)
+        {
+            return CheckReadable(view, revision = moment.Revision!.Value, isStale);
+        }
+
+        (long first, revision) = reader.RevisionsAt(time.ToUnixTimeMilliseconds());
+        if (revision < view.CompactedRevision)
+        {
+            string next = reader.TimeAfter(view.CompactedRevision) is > 0 and long nextMs
+                ? $", which lasted until {Moment.Format(DateTimeOffset.FromUnixTimeMilliseconds(nextMs))}" : "";
+            return new Problem(ProblemType.Compacted,
+                $"The history of {Moment.Format(time)} has been compacted. The oldest revision left is {view.CompactedRevision}{next}. "
+                + "Older data is only in backups.");
+        }
+
+        string why = view.FirstDatedRevision() switch
+        {
+            null => "Revisions have no time until the upgrade is finalized (kvctl upgrade finalize).",
+            long dated when first < dated - 1 || (first == 1 && dated > 2) => $"The history has no times before revision {dated}.",
+            _ => "A leader's clock was wrong around then.",
+        };
+        return first == revision ? null : new Problem(ProblemType.TimeInDoubt,
+            $"{why} At {Moment.Format(time)}, the store was at one of the revisions {first} to {revision}. Choose one with kvctl log, and give it instead.");
+    }
+
+    /// <summary>Checks that a revision can be read.</summary>
+    /// <returns>The error, or null.</returns>
+    public static Problem? CheckReadable(KvView view, long revision, bool isStale) => view.ReadabilityOf(revision) switch
+    {
+        RevisionAvailability.Readable => null,
+        RevisionAvailability.Compacted => new Problem(ProblemType.Compacted,
+            $"Revision {revision} has been compacted. The oldest one left is {view.CompactedRevision}.")
+        {
+            StoreRevision = view.Revision,
+        },
+        RevisionAvailability.Future => new Problem(
+            ProblemType.FutureRevision,
+            isStale
+                ? $"This node is only at revision {view.Revision}. Use min_revision to wait for a later one."
+                : $"The store is only at revision {view.Revision}.")
+        {
+            StoreRevision = view.Revision,
+        },
+        _ => throw new ArgumentOutOfRangeException(nameof(revision), revision, "Unknown readability."),
+    };
+}
