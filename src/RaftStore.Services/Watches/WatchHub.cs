@@ -25,6 +25,10 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <summary>How often the hub checks the node's condition, and whether there are still any watches, in milliseconds.</summary>
     private const int CheckMs = 500;
 
+    /// <summary>A node that is applying entries may be this many times as stale. A long entry delays every node alike, so its clients gain nothing by
+    /// moving.</summary>
+    private const int ApplyingFactor = 4;
+
     /// <summary>The wait before a retry if the node has no state to read, in milliseconds.</summary>
     public const int RetryMs = 100;
 
@@ -86,6 +90,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     private int _watchesWithPrevious;
     private bool _isFollowing;
     private long _nextCheckMs;
+    private long _checkedApplyTimeUs;
     private WatchStallReason _suspected;
     private volatile WatchStallReason _stall;
     private volatile int _stalls;
@@ -198,12 +203,12 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
             _unseen?.Dispose();
             _unseen = reader?.View.OpenReader(ReaderKind.Node);
-            CheckStall(replica.Status);
+            CheckStall(replica.Status, replica.ApplyTimeUs);
             return _isFollowing;
         }
     }
 
-    private void CheckStall(NodeStatus status)
+    private void CheckStall(NodeStatus status, long applyTimeUs)
     {
         long nowMs = host.Clock.NowMs;
         if (nowMs < _nextCheckMs)
@@ -212,7 +217,9 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         }
 
         _nextCheckMs = nowMs + (CheckMs / 2);
-        bool isFresh = status.Divergence is null && status.FreshAsOfMs >= 0 && nowMs - status.FreshAsOfMs <= maxStalenessMs;
+        long allowedMs = maxStalenessMs * (applyTimeUs > _checkedApplyTimeUs ? ApplyingFactor : 1);
+        _checkedApplyTimeUs = applyTimeUs;
+        bool isFresh = status.Divergence is null && status.FreshAsOfMs >= 0 && nowMs - status.FreshAsOfMs <= allowedMs;
         WatchStallReason now = isFresh ? WatchStallReason.None : status.Leader.IsNone ? WatchStallReason.NoLeader : WatchStallReason.Behind;
         (_stall, _suspected) = (now == _suspected ? now : WatchStallReason.None, now);
         if (_stall != WatchStallReason.None)
