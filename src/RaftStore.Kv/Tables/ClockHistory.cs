@@ -107,10 +107,13 @@ internal sealed class ClockHistory
         long[] candidates = [.. Periods[Math.Max(before, 0)..(after + 1)].Select(period => timeMs - period.OffsetMs)];
         long maxRevision = Periods[after].FirstRevision - 1;
 
+        // An election raises the true offset by an unknown amount. Only an earlier clock that is not in doubt can say how low it was.
+        long maxClusterMs = before < 0 && Periods[0].Term != Periods[after].Term ? long.MaxValue : candidates.Max();
+
         // Before the first period, no revision has a time.
         return before < 0 && candidates.Min() < Periods[0].ClusterTimeMs
-            ? new ClockBounds(long.MinValue, Math.Max(candidates.Max(), Periods[0].ClusterTimeMs), 1, maxRevision)
-            : new ClockBounds(candidates.Min(), candidates.Max(), lastRevision, maxRevision);
+            ? new ClockBounds(long.MinValue, Math.Max(maxClusterMs, Periods[0].ClusterTimeMs), 1, maxRevision)
+            : new ClockBounds(candidates.Min(), maxClusterMs, lastRevision, maxRevision);
     }
 
     private bool[] FindDoubts()

@@ -28,8 +28,10 @@ internal sealed class ClockProposer(LoopContext context, LogState log, Applier a
             return;
         }
 
+        // If the thread stalls between reading the two clocks, the offset is too low. A second reading tells that from a step.
         long offsetMs = readOffsetMs();
-        if (_proposed.Term == context.Core.Term && Math.Abs(offsetMs - _proposed.OffsetMs) <= MaxErrorMs)
+        offsetMs = IsProposed(offsetMs) ? offsetMs : Math.Max(offsetMs, readOffsetMs());
+        if (IsProposed(offsetMs))
         {
             return;
         }
@@ -41,4 +43,6 @@ internal sealed class ClockProposer(LoopContext context, LogState log, Applier a
             _proposed = (context.Core.Term, offsetMs);
         }
     }
+
+    private bool IsProposed(long offsetMs) => _proposed.Term == context.Core.Term && Math.Abs(offsetMs - _proposed.OffsetMs) <= MaxErrorMs;
 }

@@ -2,6 +2,7 @@ using System.Buffers;
 using CsCheck;
 using RaftStore.Kv.Archive;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.History;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
@@ -28,6 +29,20 @@ public sealed class ChangeArchiveReplayerTests
         Array.ForEach(["a", "b", "c"], key => Apply(Put(key), elapsedMs: 10));
 
         Assert.Equal([1, 2, 2, 3, 4], new[] { 9, 10, 19, 20, 30 }.Select(timeMs => Restore(backup, [Archive(1)], lastTimeMs: timeMs).Revision));
+    }
+
+    [Fact]
+    public void Replay_ChangeOfADeletedAccount_KeepsItsTimeAndAuthor()
+    {
+        byte[] backup = SnapshotBytes.Write(_store.Current);
+        Array.ForEach([Put("old"), CommandGenerators.EnableAuth, CommandGenerators.Encode(new SetClockCommand(Term: 1, TimeMs: 5000))], one => Apply(one));
+        Apply(AuthorizedCommand.Encode(3, Put("a")).ToArray(), elapsedMs: 7);
+        Apply(CommandGenerators.RemoveUser(_store.Current, "user3"));
+
+        KvView restored = Restore(backup, [Archive(1)]);
+
+        Assert.Equal((default, new Attribution(5007, 3)), (restored.AttributionOf("old"u8), restored.AttributionOf("a"u8)));
+        Assert.Equal(new Author(AuthorKind.User, "user3"), restored.AuthorOf(3));
     }
 
     // A cluster of commit 63842dad could take a backup and archive a list before it had raised its rules.
@@ -245,7 +260,7 @@ public sealed class ChangeArchiveReplayerTests
 
         Assert.Equal(ChangeArchiveWriter.HashOfTables(store.Current), ChangeArchiveWriter.HashOfTables(Restore(backup, lists)));
 
-        static string[] Items(KvView view) => [.. view.ItemsAt(view.Revision).Select(Bytes.Describe)];
+        static string[] Items(KvView view) => [.. view.ItemsAt(view.Revision).Select(item => $"{Bytes.Describe(item)} {view.AttributionOf(item.Key.Span)}")];
     }
 
     private static KvView Restore(byte[] backup, IEnumerable<byte[]> lists, long lastRevision = long.MaxValue, long lastTimeMs = long.MaxValue)

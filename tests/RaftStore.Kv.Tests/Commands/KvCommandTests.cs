@@ -40,6 +40,8 @@ public sealed class KvCommandTests
             Removals = [new AuthAccount("u", IsToken: false, 5, "", 0, 0, [])],
         }).Encode().ToArray(),
         new LoginCommand(new Kv.Tables.LoginSession(1, 2, 3, 4), 5).Encode().ToArray(),
+        new SetClockCommand(Term: 3, TimeMs: 0x0102030405).Encode().ToArray(),
+        new RevertCommand("a/"u8.ToArray(), To: 1, UnchangedSince: 258).Encode().ToArray(),
         new SetQuotaCommand("a/"u8.ToArray(), MaxBytes: 258).Encode().ToArray(),
     ];
 
@@ -110,11 +112,19 @@ public sealed class KvCommandTests
         Assert.Equal("16010000" + "02000000" + "0201000000000000" + "0000000000000010" + "612F", Convert.ToHexString(Samples[^1]));
 
     [Fact]
+    public void SetClockAndRevert_Encoded_HaveGoldenBytes()
+    {
+        Assert.Equal("17010000" + "02000000" + "0300000000000000" + "0504030201000000", Convert.ToHexString(Samples[^3]));
+        Assert.Equal("18010000" + "02000000" + "0100000000000000" + "0201000000000000" + "612F", Convert.ToHexString(Samples[^2]));
+    }
+
+    [Fact]
     public void Request_OnlyForTheLeaderOrATransaction_IsRefused()
     {
         Assert.Null(KvCommand.CheckRequest(Samples[0]));
         Assert.NotNull(KvCommand.CheckRequest(new ExpireLeasesCommand(1).Encode().Span));
         Assert.NotNull(KvCommand.CheckRequest(RangeQueryCodec.Encode(new RangeQuery(Bytes.Range("", null)))));
+        Assert.NotNull(KvCommand.CheckRequest(new SetClockCommand(1, 1).Encode().Span));
         Assert.NotNull(KvCommand.CheckRequest([]));
     }
 
@@ -213,6 +223,8 @@ public sealed class KvCommandTests
             17 => sample,
             18 => Read<LoginCommand>(sample).Encode().ToArray(),
             22 => Read<SetQuotaCommand>(sample).Encode().ToArray(),
+            23 => Read<SetClockCommand>(sample).Encode().ToArray(),
+            24 => Read<RevertCommand>(sample).Encode().ToArray(),
             _ => Read<ExpireLeasesCommand>(sample).Encode().ToArray(),
         });
 
@@ -314,6 +326,11 @@ public sealed class KvCommandTests
     [InlineData("050100000100000004000000" + "0000000000000000")]
     [InlineData("050100000200000005000000" + "0100000000000000" + "04000000" + "0100000000000000")]
     [InlineData("050100010100000004000000" + "0100000000000000")]
+    [InlineData("1701000002000000" + "0000000000000000" + "0100000000000000")]
+    [InlineData("1701000002000000" + "0100000000000000" + "0000000000000000")]
+    [InlineData("1701000002000000" + "0100000000000000" + "0000000000000100")]
+    [InlineData("1801000000000000" + "FFFFFFFFFFFFFFFF" + "0100000000000000")]
+    [InlineData("1801000000000000" + "0200000000000000" + "0100000000000000")]
     public void Apply_InvalidHeader_IsUnknown(string hex) => AssertUnknown(Convert.FromHexString(hex));
 
     [Fact]
@@ -341,8 +358,8 @@ public sealed class KvCommandTests
             {
                 foreach (byte[] sample in Samples)
                 {
-                    // A renewal needs memory for its list of leases, a lock for its name, a change of roles for them, and a quota for its prefix.
-                    count += sample[0] is 9 or 12 or 14 or 17 or 22 || KvCommand.Check(sample) is null ? 1 : 0;
+                    // A renewal needs memory for its list of leases, a lock for its name, a change of roles for them, and a quota or revert for its prefix.
+                    count += sample[0] is 9 or 12 or 14 or 17 or 22 or 24 || KvCommand.Check(sample) is null ? 1 : 0;
                 }
             }
 

@@ -3,6 +3,7 @@ using System.Text;
 using CsCheck;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
 
@@ -89,8 +90,10 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         (writes, reads) => EncodeTransaction([], [writes, reads], [])).Where(command => KvCommand.Check(command) is null);
 
     private Gen<byte[]> WellFormed => Gen.Frequency(
-        (30, Guarded(Gen.Frequency((8, Coordination), (1, Delete(Condition)), (1, DeleteRange), (3, Transaction(depth: 2)), (1, Administration)))),
+        (32, Guarded(Gen.Frequency(
+            (8, Coordination), (1, Delete(Condition)), (1, DeleteRange), (3, Transaction(depth: 2)), (1, Administration), (1, Revert)))),
         (1, Read),
+        (2, Gen.Select(Positive, Gen.OneOf(1, 5000, 1L << 40, Attribution.MaxTimeMs), (term, timeMs) => Encode(new SetClockCommand(term, timeMs)))),
         (3, Gen.Select(Positive, Gen.OneOf(1, ExpireLeasesCommand.MaxWork), (term, work) => Encode(new ExpireLeasesCommand(term, work)))),
         (1, Gen.Const(Encode(new UpgradeRulesCommand(RulesVersion.Latest)))));
 
@@ -101,6 +104,10 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         Gen.Select(key, key, (start, end) => KeyRange.Between(start, end)));
 
     private Gen<byte[]> DeleteRange => Gen.Select(Range, Gen.Bool, DeleteRangeCommand.Encode);
+
+    private Gen<byte[]> Revert => Gen.Select(
+        Gen.OneOf(key, Gen.Const(Array.Empty<byte>())), Gen.Frequency((6, Gen.Long[0, 6]), (1, Positive)), Gen.OneOf(Gen.Const(long.MaxValue), Positive),
+        (prefix, to, unchangedSince) => Encode(new RevertCommand(prefix, to, Math.Max(to, unchangedSince))));
 
     private Gen<byte[]> Read => Gen.Select(
         Range, Gen.OneOf(0, 1, 2, int.MaxValue), Gen.OneOf(Gen.Const(RangeSortOrder.Key), Gen.Enum<RangeSortOrder>()), Gen.Int[0, 9], Optional.Array[5],
@@ -140,6 +147,10 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
 
     internal static byte[] Encode<TCommand>(TCommand command)
         where TCommand : IKvCommand, allows ref struct => command.Encode().ToArray();
+
+    /// <summary>Root's command that deletes a user of <see cref="EnableAuth"/>.</summary>
+    internal static byte[] RemoveUser(KvView view, string name) => AuthorizedCommand.Encode(Root, Encode(
+        new AuthChange(view.Table<AuthView>().Revision, IsEnabled: true) { Removals = [new AuthAccount(name, IsToken: false, 0, "", 0, 0, [])] })).ToArray();
 
     /// <summary>Wraps some requests in a fence, an idempotency key and an account.</summary>
     internal static Gen<byte[]> Guarded(Gen<byte[]> request)

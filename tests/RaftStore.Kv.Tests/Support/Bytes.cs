@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
 
@@ -30,6 +31,14 @@ internal static class Bytes
     internal static KvStore Store(KvLimits limits) => new(new KvState(limits));
 
     internal static bool HasBacklog(this KvStore store) => store.CompactionBlocker == CompactionBlocker.Entries;
+
+    /// <summary>When a current key was written, and by whom.</summary>
+    internal static Attribution AttributionOf(this KvView view, ReadOnlySpan<byte> key)
+    {
+        using KvReader reader = view.OpenReader();
+        Assert.True(reader.TryGet(key, view.Revision, maxValueBytes: 0, out _, out _, out Attribution attribution));
+        return attribution;
+    }
 
     internal static byte[] Random(Random random, int minLength, int maxLength)
     {

@@ -1,0 +1,64 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.History;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
+using RaftStore.Kv.Tests.Support;
+
+namespace RaftStore.Kv.Tests.History;
+
+/// <summary>What a page costs, in steps of a few hundred keys or changes.</summary>
+public sealed class PageCostTests
+{
+    private static readonly KeyRange Everything = KeyRange.From(default);
+
+    [Fact]
+    public void ChangeLogPage_LongHistory_TakesNoMoreSteps()
+    {
+        Assert.Equal((4, 4), (CountPageSteps(revisions: 2000), CountPageSteps(revisions: 40_000)));
+
+        static int CountPageSteps(int revisions)
+        {
+            using KvStore store = Fill(Enumerable.Range(0, revisions));
+            using KvReader reader = store.OpenReader()!;
+            ChangeLogPage page = new(reader, Everything, since: 0, reader.View.Revision, maxRevisions: 1000, maxChanges: 10);
+            int steps = CountSteps(page.Step);
+            Assert.Equal((1000, reader.View.Revision - 1000), (page.Revisions.Count, page.Next));
+            return steps;
+        }
+    }
+
+    [Fact]
+    public void DiffPage_OneChangeAmongManyKeys_SkipsTheUnchangedOnes()
+    {
+        using KvStore store = Fill([.. Enumerable.Range(0, 40_000), 20_000]);
+        using KvReader reader = store.OpenReader()!;
+        DiffPage page = new(reader, Everything, (reader.View.Revision - 1, reader.View.Revision), maxKeys: 10, keysOnly: true);
+
+        // A scan of all keys would take 157 steps.
+        Assert.InRange(CountSteps(page.Step), 1, 3);
+        Assert.Equal(Bytes.Numbered("key", 20_000), Assert.Single(page.Keys));
+    }
+
+    private static KvStore Fill(IEnumerable<int> keys)
+    {
+        KvStore store = new();
+        foreach ((int index, int key) in keys.Index())
+        {
+            store.Apply(index + 1, clusterTimeMs: 0, PutCommand.Encode(Bytes.Numbered("key", key), BitConverter.GetBytes(index)));
+        }
+
+        store.Publish();
+        return store;
+    }
+
+    private static int CountSteps(Func<bool> step)
+    {
+        int steps = 1;
+        while (step())
+        {
+            steps++;
+        }
+
+        return steps;
+    }
+}
