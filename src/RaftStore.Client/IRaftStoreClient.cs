@@ -23,6 +23,9 @@ public interface IRaftStoreClient : IAsyncDisposable, IDisposable
     /// <summary>Leader elections.</summary>
     IElectionClient Elections { get; }
 
+    /// <summary>Who changed what and when, and undo.</summary>
+    IHistoryClient History { get; }
+
     /// <summary>Reads one key.</summary>
     /// <returns>Null if the key does not exist.</returns>
     Task<StoreEntry?> GetAsync(ByteSequence key, ReadOptions? options = null, CancellationToken cancellationToken = default);
@@ -47,7 +50,7 @@ public interface IRaftStoreClient : IAsyncDisposable, IDisposable
     /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.Compacted"/>: the revision was compacted before the listing ended.</exception>
     IAsyncEnumerable<ListPage> ListPagesAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default);
 
-    /// <summary>Counts the keys of a range. Of the list options, a count uses only the revision and the consistency.</summary>
+    /// <summary>Counts the keys of a range. Of the list options, a count uses only the revision or moment, and the consistency.</summary>
     Task<long> CountAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Returns every change to a range once and in order, until the caller stops. If a node fails, the watch continues on another node without

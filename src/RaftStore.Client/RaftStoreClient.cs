@@ -9,6 +9,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
     private readonly RequestRunner _runner;
     private readonly GetBatcher _gets;
     private readonly LeaseKeeper _keeper;
+    private readonly HistoryClient _history;
     private readonly Lazy<Task> _closing;
 
     /// <summary>Creates a client from a connection string; see <see cref="RaftStoreClientOptions.Parse"/>. The client does not connect until the first
@@ -32,6 +33,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
             .ForEach(handler => _context.RunCallback(nameof(StateChanged), () => handler(this, change)));
         _gets = new GetBatcher(_context, _runner, (key, timeout, caller) => SendGetAsync(key, options: null, timeout, caller));
         _keeper = new LeaseKeeper(_context, _runner);
+        _history = new HistoryClient(_context, _runner);
         _closing = new Lazy<Task>(CloseAsync);
         Leases = new LeaseClient(_runner, _keeper);
         Locks = new LockClient(_context, _runner, _keeper);
@@ -56,6 +58,9 @@ public sealed class RaftStoreClient : IRaftStoreClient
 
     /// <inheritdoc/>
     public IElectionClient Elections { get; }
+
+    /// <inheritdoc/>
+    public IHistoryClient History => _history;
 
     /// <summary>Changes the members and the leader.</summary>
     public MembersClient Members { get; }
@@ -85,7 +90,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
     public async Task<GetResult> ReadAsync(ByteSequence key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
         ApiResponse response = await _runner.RunAsync(GetRequest(key, options), cancellationToken).ConfigureAwait(false);
-        StoreEntry? entry = ToEntry(key, response);
+        StoreEntry? entry = ToEntry(key, options, response);
         TimeSpan? staleness = response.Number("RaftStore-Staleness-Ms") is { } ms ? TimeSpan.FromMilliseconds(ms) : null;
         return new GetResult(entry, response.Revision, response.Header("RaftStore-Node"), staleness)
         {
@@ -150,7 +155,8 @@ public sealed class RaftStoreClient : IRaftStoreClient
             .AddFlag("reverse", options.Reverse)
             .Add(options.Consistency)
             .AddRevision(options.Revision)
-            .Add("limit", options.PageSize.ToString(CultureInfo.InvariantCulture));
+            .Add("at", _history.MomentOf(options.At, options.Revision))
+            .Add("limit", options.PageSize);
         if (cursor is not null)
         {
             target.Add("cursor", Uri.EscapeDataString(cursor));
@@ -168,14 +174,15 @@ public sealed class RaftStoreClient : IRaftStoreClient
     {
         options ??= new ListOptions();
         ArgumentOutOfRangeException.ThrowIfLessThan(Math.Min(options.PageSize, options.Limit ?? 1), 1, nameof(options));
-        return ListStream.RunAsync(_runner, range, options, cancellationToken);
+        return ListStream.RunAsync(_runner, _history, range, options, cancellationToken);
     }
 
     /// <inheritdoc/>
     public async Task<long> CountAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default)
     {
         options ??= new ListOptions();
-        RequestTarget target = RequestTarget.Of(range).AddFlag("count_only", true).Add(options.Consistency).AddRevision(options.Revision);
+        RequestTarget target = RequestTarget.Of(range).AddFlag("count_only", true).Add(options.Consistency).AddRevision(options.Revision)
+            .Add("at", _history.MomentOf(options.At, options.Revision));
         ApiRequest request = ApiRequest.Read(target.ToString(), "count", options.Consistency);
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         return response.Read(ApiJson.Default.ListResponse).Count;
@@ -203,7 +210,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         return (await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false)).EnsureSuccess().Revision;
     }
 
-    private static ApiRequest GetRequest(ByteSequence key, ReadOptions? options)
+    private ApiRequest GetRequest(ByteSequence key, ReadOptions? options)
     {
         if (options is null)
         {
@@ -211,12 +218,13 @@ public sealed class RaftStoreClient : IRaftStoreClient
         }
 
         ArgumentOutOfRangeException.ThrowIfNegative(options.MinRevision, nameof(options));
+        RequestTarget target = RequestTarget.Of(key.Span).Add(options).Add("at", _history.MomentOf(options.At, options.Revision));
         return options.MaxStaleness is not null && options.Consistency != ReadConsistency.Stale
             ? throw new ArgumentException("Only a stale read can have a limit on its staleness.", nameof(options))
-            : ApiRequest.Read(RequestTarget.Of(key.Span).Add(options).ToString(), "get", options.Consistency);
+            : ApiRequest.Read(target.ToString(), "get", options.Consistency);
     }
 
-    private static StoreEntry? ToEntry(ByteSequence key, ApiResponse response) => response.Status switch
+    private static StoreEntry? ToEntry(ByteSequence key, ReadOptions? options, ApiResponse response) => response.Status switch
     {
         200 => new StoreEntry(key, response.Body)
         {
@@ -224,6 +232,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
             ModRevision = response.Required("RaftStore-Mod-Revision"),
             Version = response.Required("RaftStore-Version"),
             Lease = response.Number("RaftStore-Lease", NumberStyles.AllowLeadingSign) ?? 0,
+            LastChange = options is { WithLastChange: true } ? ChangeInfo.Of(response) : null,
         },
         404 when response.Number("RaftStore-Revision") is not null => null,
         _ => throw response.ToException(),
@@ -251,7 +260,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         Write("txn", HttpMethod.Post, "/v1/txn", json, WriteCondition.None, idempotencyKey, fence) with { ContentType = ApiRequest.Json };
 
     private async Task<StoreEntry?> SendGetAsync(ByteSequence key, ReadOptions? options, TimeSpan timeout, CancellationToken cancellationToken) =>
-        ToEntry(key, await _runner.RunAsync(GetRequest(key, options), timeout, cancellationToken).ConfigureAwait(false));
+        ToEntry(key, options, await _runner.RunAsync(GetRequest(key, options), timeout, cancellationToken).ConfigureAwait(false));
 
     private async Task<DeleteResult> SendDeleteAsync(string target, DeleteOptions? options, CancellationToken cancellationToken)
     {

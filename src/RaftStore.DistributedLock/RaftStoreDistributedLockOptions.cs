@@ -21,7 +21,8 @@ public sealed class RaftStoreDistributedLockOptions
     /// lose its lock when the store's leader fails.</summary>
     public TimeSpan Ttl { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>A label that operators see, such as a host name; at most 900 bytes of UTF-8. Holders with the same label still exclude each other.</summary>
+    /// <summary>A label that operators see beside the host and process; at most 900 bytes of UTF-8. Holders with the same label still exclude each
+    /// other.</summary>
     public string? Owner { get; set; }
 
     /// <summary>The service key of the <c>IRaftStoreClient</c> that <c>AddRaftStoreDistributedLock</c> uses; null for the default client.</summary>

@@ -38,7 +38,7 @@ public sealed class LockOptions
     /// 3 seconds or more lets the lock survive a failover of the cluster's leader.</summary>
     public TimeSpan Ttl { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>A label that operators see, such as a host name; at most 900 bytes of UTF-8. Two callers cannot hold the lock at the same time, even if they
-    /// use the same label.</summary>
+    /// <summary>A label that operators see; at most 900 bytes of UTF-8. The lock's owner is <c>HOST:PID:RANDOM</c>, or
+    /// <c>LABEL (HOST:PID:RANDOM)</c>. So two callers cannot hold the lock at the same time, even if they use the same label.</summary>
     public string? Owner { get; init; }
 }

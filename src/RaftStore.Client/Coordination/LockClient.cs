@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+
 namespace RaftStore.Client;
 
 /// <summary>Acquires a lock in two steps. The first step creates a claim: a lease that holds either the lock or a place in the lock's queue. The client keeps
@@ -7,6 +9,8 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
 {
     /// <summary>How long one request waits for the lock. Each request ends before a typical proxy would close the idle connection.</summary>
     private static readonly TimeSpan PollTime = TimeSpan.FromSeconds(20);
+
+    private static readonly string HostAndProcess = FormattableString.Invariant($"{Environment.MachineName}:{Environment.ProcessId}");
 
     public async Task<ILockHandle?> TryAcquireAsync(string name, TimeSpan wait, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -49,7 +53,9 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
     /// <summary>Creates a lock request with a unique owner name. The server recognizes a retry by the owner name, and returns the existing lease.</summary>
     private static ApiRequest ClaimRequest(string name, TimeSpan wait, LockOptions options)
     {
-        string owner = options.Owner is { } label ? $"{label} ({Guid.NewGuid():N})" : $"{Guid.NewGuid():N}";
+        // Containers may share a host name and a process id, and two claims with one owner would share the lock. So the random part has 64 bits.
+        string unique = $"{HostAndProcess}:{RandomNumberGenerator.GetHexString(16, lowercase: true)}";
+        string owner = options.Owner is { } label && label != HostAndProcess ? $"{label} ({unique})" : unique;
         AcquireLockRequest body = new(ApiDuration.Format(options.Ttl), wait > TimeSpan.Zero ? "1s" : "0s", owner, Detached: true);
         ApiRequest request = ApiRequest.Write(HttpMethod.Post, Target(name), "lock").WithJson(body, ApiJson.Default.AcquireLockRequest);
         return request with { IsRepeatable = true, UsesSession = true };

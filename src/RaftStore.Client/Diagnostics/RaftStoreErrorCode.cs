@@ -82,6 +82,9 @@ public enum RaftStoreErrorCode
 
     /// <summary>The store, a prefix or a disk is full, the store is read-only, or the client has too many leases. Deletions still work.</summary>
     QuotaReached,
+
+    /// <summary>A time matches several revisions, because a leader's clock was wrong or the revisions have no time. The message names them.</summary>
+    TimeInDoubt,
 }
 
 /// <summary>Maps the errors of the HTTP API to codes.</summary>
@@ -91,6 +94,7 @@ internal static class ErrorCodes
     {
         (_, ErrorTypes.LeaseNotFound) => RaftStoreErrorCode.LeaseNotFound,
         (_, ErrorTypes.FenceFailed) => RaftStoreErrorCode.FenceFailed,
+        (_, ErrorTypes.TimeInDoubt) => RaftStoreErrorCode.TimeInDoubt,
         (_, ErrorTypes.RangeTooLarge) => RaftStoreErrorCode.RangeTooLarge,
         (_, ErrorTypes.Prefix + "lease-exists") => RaftStoreErrorCode.LeaseExists,
         (_, ErrorTypes.Prefix + "future-revision") => RaftStoreErrorCode.FutureRevision,

@@ -21,6 +21,9 @@ public sealed class ListOptions
     /// <summary>The revision of the store to list; null for the newest. All pages show the same revision.</summary>
     public long? Revision { get; init; }
 
+    /// <summary>The moment to list, instead of <see cref="Revision"/>; see <see cref="IHistoryClient"/> for the errors.</summary>
+    public Moment? At { get; init; }
+
     /// <summary>How recent the first page must be. Later pages are read at the first page's revision.</summary>
     public ReadConsistency Consistency { get; init; }
 }

@@ -16,9 +16,14 @@ internal static class ListStream
     /// <summary>Returns the entries in pages. There is always at least one page, which may be empty.</summary>
     /// <exception cref="RaftStoreException">The listing timed out before its end, or its revision has been compacted.</exception>
     public static async IAsyncEnumerable<ListPage> RunAsync(
-        RequestRunner runner, KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken caller)
+        RequestRunner runner, HistoryClient history, KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken caller)
     {
         (List<StoreEntry> page, long pageBytes, long count, long? revision) = ([], 0, 0, options.Revision);
+        if (history.MomentOf(options.At, revision) is { } at)
+        {
+            revision = at.Revision ?? (await history.ResolveAsync(at, options.Consistency, caller).ConfigureAwait(false)).Revision;
+        }
+
         (StoreEntry? last, NodeEndpoint? broken) = (null, null);
         for (int emptyAttempts = 1; ; emptyAttempts++)
         {

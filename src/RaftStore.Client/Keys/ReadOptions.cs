@@ -9,6 +9,12 @@ public sealed class ReadOptions
     /// <summary>The revision of the store to read at; null for the newest.</summary>
     public long? Revision { get; init; }
 
+    /// <summary>The moment to read at, instead of <see cref="Revision"/>; see <see cref="IHistoryClient"/> for the errors.</summary>
+    public Moment? At { get; init; }
+
+    /// <summary>Whether to set <see cref="StoreEntry.LastChange"/>.</summary>
+    public bool WithLastChange { get; init; }
+
     /// <summary>The revision that the node must reach before it responds, such as the revision of your last write; 0 for no minimum.</summary>
     public long MinRevision { get; init; }
 

@@ -20,11 +20,16 @@ public sealed record StoreEntry(ByteSequence Key, ByteSequence Value)
     /// <summary>The id of the key's lease; 0 for none. A key with a TTL has a lease of its own, which can be renewed like any other.</summary>
     public long Lease { get; init; }
 
+    /// <summary>The time and the author of this version. Only a get with <see cref="ReadOptions.WithLastChange"/> sets it. Null if the version is older than
+    /// rules version 7.</summary>
+    public ChangeInfo? LastChange { get; init; }
+
     /// <summary>Reads the value as JSON.</summary>
     /// <exception cref="JsonException">The value is not JSON of that type.</exception>
     public Entry<T> As<T>(JsonTypeInfo<T> type) => With(JsonSerializer.Deserialize(Value.Span, type)!);
 
-    internal Entry<T> With<T>(T value) => new(Key, value) { CreateRevision = CreateRevision, ModRevision = ModRevision, Version = Version, Lease = Lease };
+    internal Entry<T> With<T>(T value) =>
+        new(Key, value) { CreateRevision = CreateRevision, ModRevision = ModRevision, Version = Version, Lease = Lease, LastChange = LastChange };
 
     internal static StoreEntry Of(KvItem item) =>
         new(item.Key, item.Value) { CreateRevision = item.CreateRevision, ModRevision = item.ModRevision, Version = item.Version, Lease = item.Lease };
@@ -48,4 +53,7 @@ public sealed record Entry<T>(ByteSequence Key, T Value)
 
     /// <inheritdoc cref="StoreEntry.Lease"/>
     public long Lease { get; init; }
+
+    /// <inheritdoc cref="StoreEntry.LastChange"/>
+    public ChangeInfo? LastChange { get; init; }
 }

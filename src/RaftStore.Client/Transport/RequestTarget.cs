@@ -5,7 +5,7 @@ internal sealed class RequestTarget
 {
     private string _text;
 
-    private RequestTarget(string path) => _text = path;
+    public RequestTarget(string path) => _text = path;
 
     /// <summary>The request target for one key.</summary>
     public static RequestTarget Of(ReadOnlySpan<byte> key) => new(KeyEncoding.Target(key));
@@ -18,23 +18,28 @@ internal sealed class RequestTarget
         return target;
     }
 
+    /// <summary>The request target for a range at an endpoint that also accepts <c>key</c>.</summary>
+    public static RequestTarget Of(string path, KeyRange range) => new RequestTarget(path).AddKeys(range);
+
     /// <summary>The request target for a prefix's quota.</summary>
     public static RequestTarget OfQuota(ReadOnlySpan<byte> prefix) => new RequestTarget("/v1/quotas").AddBytes("prefix", prefix);
 
     /// <summary>The request target for a watch.</summary>
-    public static RequestTarget OfWatch(KeyRange range, WatchOptions options)
+    public static RequestTarget OfWatch(KeyRange range, WatchOptions options) => new RequestTarget("/v1/watch")
+        .AddFlag("prev", options.WithPrevious)
+        .AddFlag("keys_only", options.KeysOnly)
+        .AddFilter(options.Only)
+        .AddKeys(range);
+
+    private RequestTarget AddKeys(KeyRange range)
     {
-        RequestTarget target = new RequestTarget("/v1/watch")
-            .AddFlag("prev", options.WithPrevious)
-            .AddFlag("keys_only", options.KeysOnly)
-            .AddFilter(options.Only);
         if (range.IsOneKey)
         {
-            return target.AddBytes("key", range.Start.Span);
+            return AddBytes("key", range.Start.Span);
         }
 
-        range.AppendTo(target);
-        return target;
+        range.AppendTo(this);
+        return this;
     }
 
     private RequestTarget AddFilter(KeyChangeKind? only) => only is { } kind ? Add("filter", kind == KeyChangeKind.Put ? "put" : "delete") : this;
@@ -45,6 +50,12 @@ internal sealed class RequestTarget
         _text = $"{_text}{(_text.Contains('?') ? '&' : '?')}{name}={value}";
         return this;
     }
+
+    /// <summary>Adds a number.</summary>
+    public RequestTarget Add(string name, int value) => Add(name, value.ToString(CultureInfo.InvariantCulture));
+
+    /// <summary>Adds a moment, unless it is null.</summary>
+    public RequestTarget Add(string name, Moment? moment) => moment is null ? this : Add(name, moment.ToString());
 
     /// <summary>Adds <c>name=true</c> if <paramref name="isWanted"/>.</summary>
     public RequestTarget AddFlag(string name, bool isWanted) => isWanted ? Add(name, "true") : this;

@@ -47,9 +47,12 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
     private static WatchMessage Parse(ReadOnlySpan<byte> data) =>
         JsonSerializer.Deserialize(data, ApiJson.Default.WatchMessage) ?? throw new JsonException("an event is null");
 
+    /// <summary>Parses the type of a change in the API.</summary>
+    public static KeyChangeKind KindOf(string type) => type switch { "put" => KeyChangeKind.Put, "expire" => KeyChangeKind.Expire, _ => KeyChangeKind.Delete };
+
     private static KeyChange ToChange(WatchEvent change) => new()
     {
-        Kind = change.Type switch { "put" => KeyChangeKind.Put, "expire" => KeyChangeKind.Expire, _ => KeyChangeKind.Delete },
+        Kind = KindOf(change.Type),
         Entry = StoreEntry.Of(change.Item),
         Previous = StoreEntry.OrNull(change.Prev),
     };

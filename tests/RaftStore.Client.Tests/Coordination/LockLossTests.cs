@@ -127,6 +127,20 @@ public sealed class LockLossTests
         Assert.Equal(2, server.Requests.Where(request => request.Target == "/v1/locks/job").DistinctBy(request => request.BodyText).Count());
     }
 
+    [Theory]
+    [InlineData(null, "PROCESS:[0-9a-f]{16}")]
+    [InlineData("me", @"me \(PROCESS:[0-9a-f]{16}\)")]
+    public async Task Acquire_Owner_NamesTheHostAndTheProcess(string? label, string pattern)
+    {
+        using ScriptedServer server = new(request => request.Target == "/v1/locks/job" ? Held : Reply.Problem(404, "lease-not-found", "not-applied"));
+        await using RaftStoreClient client = Client(server, new ManualClock());
+
+        await client.Locks.AcquireAsync("job", new LockOptions { Owner = label });
+
+        string process = System.Text.RegularExpressions.Regex.Escape($"{Environment.MachineName}:{Environment.ProcessId}");
+        Assert.Matches($"\"owner\":\"{pattern.Replace("PROCESS", process, StringComparison.Ordinal)}\"", server.Requests[0].BodyText);
+    }
+
     private static RaftStoreClient Client(ScriptedServer server, ManualClock clock) =>
         Clients.Default([server.Endpoint], options => (options.TimeProvider, options.ExactlyOnce) = (clock, false));
 }

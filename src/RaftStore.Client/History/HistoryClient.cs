@@ -1,0 +1,136 @@
+using System.Runtime.CompilerServices;
+
+namespace RaftStore.Client;
+
+/// <summary>Sends a time only in the first request of a call. Later pages and retried writes name revisions, whose meaning cannot change.</summary>
+internal sealed class HistoryClient(ClientContext context, RequestRunner runner) : IHistoryClient
+{
+    /// <summary>The extra time for a revert. If a node responds with a timeout meanwhile, the retry gets the first attempt's result.</summary>
+    private static readonly TimeSpan RevertTime = TimeSpan.FromMinutes(1);
+
+    public async Task<ResolvedMoment> ResolveAsync(
+        Moment? moment, ReadConsistency consistency = ReadConsistency.Linearizable, CancellationToken cancellationToken = default)
+    {
+        RequestTarget target = new RequestTarget("/v1/revision").Add("at", Fix(moment));
+        ApiResponse response = await GetAsync("resolve", target, consistency, 0, cancellationToken).ConfigureAwait(false);
+        MomentResponse found = response.Read(ApiJson.Default.MomentResponse);
+        return new ResolvedMoment { Revision = found.Revision, CompactedRevision = found.CompactedRevision, NextChangeTime = found.NextChangeTime };
+    }
+
+    public async IAsyncEnumerable<RevisionSummary> LogAsync(
+        KeyRange range, LogOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        options ??= new LogOptions();
+        (Moment? since, Moment? until, long? next) = (Fix(options.Since), Fix(options.Until), null);
+        do
+        {
+            RequestTarget target = RequestTarget.Of("/v1/changes", range).Add("since", since).Add("until", until)
+                .Add("limit", options.PageSize).Add("changes", options.MaxChanges).Add("min_deletes", options.MinDeletes);
+            ApiResponse response = await GetAsync("log", target, options.Consistency, next ?? 0, cancellationToken).ConfigureAwait(false);
+            if (since is null && next is not null && response.Code == RaftStoreErrorCode.Compacted)
+            {
+                // A compaction has dropped the rest, so the history ends here.
+                yield break;
+            }
+
+            ChangeLogResponse page = response.Read(ApiJson.Default.ChangeLogResponse);
+            foreach (RevisionChanges revision in page.Revisions)
+            {
+                yield return ToSummary(revision);
+            }
+
+            (since, until, next) = (since is null ? null : Moment.FromRevision(page.Since), Moment.FromRevision(page.Next ?? 0), page.Next);
+        }
+        while (next is not null);
+    }
+
+    public async IAsyncEnumerable<EntryDifference> DiffAsync(
+        KeyRange range, Moment from, DiffOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(from);
+        options ??= new DiffOptions();
+        (Moment? start, Moment? end, string? cursor, long newest) = (Fix(from), Fix(options.To), null, 0);
+        do
+        {
+            RequestTarget target = RequestTarget.Of("/v1/diff", range).Add("from", start).Add("to", end)
+                .Add("limit", options.PageSize).AddFlag("keys_only", options.KeysOnly);
+            target = cursor is null ? target : target.Add("cursor", Uri.EscapeDataString(cursor));
+            ApiResponse response = await GetAsync("diff", target, options.Consistency, newest, cancellationToken).ConfigureAwait(false);
+            DiffResponse page = response.Read(ApiJson.Default.DiffResponse);
+            foreach ((KvItem? before, KvItem? after) in page.Changes)
+            {
+                KvItem item = before ?? after ?? throw response.Malformed("a difference has no item");
+                yield return new EntryDifference { Key = item.Key, Before = StoreEntry.OrNull(before), After = StoreEntry.OrNull(after) };
+            }
+
+            (start, end, cursor, newest) = (Moment.FromRevision(page.From), Moment.FromRevision(page.To), page.Cursor, Math.Max(page.From, page.To));
+        }
+        while (cursor is not null);
+    }
+
+    public async Task<RevertResult> PreviewRevertAsync(ByteSequence prefix, Moment to, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(to);
+        RequestTarget target = RevertTarget(prefix).Add("to", Fix(to));
+        return ToResult(await GetAsync("revert-preview", target, ReadConsistency.Linearizable, 0, cancellationToken).ConfigureAwait(false), isApplied: false);
+    }
+
+    public async Task<RevertResult> RevertAsync(ByteSequence prefix, Moment to, RevertOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(to);
+        ApiRequest request = ApiRequest.Write(HttpMethod.Post, RevertTarget(prefix).ToString(), "revert") with
+        {
+            UsesSession = true,
+            IdempotencyKey = HeaderValueValidator.IdempotencyKey(options?.IdempotencyKey),
+            Fence = options?.Fence ?? context.Options.Fence,
+            Wait = RevertTime,
+        };
+        long revision = to.Revision ?? (await ResolveAsync(to, cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
+        RevertRequest body = new(revision.ToString(CultureInfo.InvariantCulture), options?.UnchangedSince);
+        ApiResponse response = await runner.RunAsync(request.WithJson(body, ApiJson.Default.RevertRequest), cancellationToken).ConfigureAwait(false);
+        return response.Code == RaftStoreErrorCode.ConditionFailed
+            ? new RevertResult { Applied = false, Revision = response.Number("RaftStore-Revision") ?? 0, To = revision } : ToResult(response, isApplied: true);
+    }
+
+    /// <summary>The moment of a read's options, with an age turned into a time; null for none.</summary>
+    /// <exception cref="ArgumentException">The options have a revision too.</exception>
+    public Moment? MomentOf(Moment? at, long? revision) =>
+        at is not null && revision is not null ? throw new ArgumentException("Set either Revision or At, not both.") : Fix(at);
+
+    private static RequestTarget RevertTarget(ByteSequence prefix) => new RequestTarget("/v1/revert").AddBytes("prefix", prefix.Span);
+
+    private static RevisionSummary ToSummary(RevisionChanges revision) => new()
+    {
+        Revision = revision.Revision,
+        Info = revision.Time is { } time ? new ChangeInfo(time, revision.Author, revision.AuthorKind, revision.TimeInDoubt) : null,
+        Puts = revision.Puts,
+        Deletes = revision.Deletes,
+        CommonPrefix = revision.CommonPrefix ?? [],
+        Changes = [.. revision.Changes.Select(change => new ChangeSummary { Kind = Watcher.KindOf(change.Type), Key = change.Key, Version = change.Version })],
+    };
+
+    private static RevertResult ToResult(ApiResponse response, bool isApplied)
+    {
+        RevertResponse body = response.Read(ApiJson.Default.RevertResponse);
+        return new RevertResult
+        {
+            Applied = isApplied,
+            Revision = body.Revision,
+            To = body.To,
+            Puts = body.Puts,
+            Deletes = body.Deletes,
+            Leased = body.Leased,
+            LeasedKeys = [.. body.LeasedKeys.Select(key => new ByteSequence(key))],
+        };
+    }
+
+    /// <summary>Turns an age into a time by this machine's clock, because a node's clock may be the one that is wrong.</summary>
+    private Moment? Fix(Moment? moment) => moment?.Fix(context.Options.TimeProvider.GetUtcNow());
+
+    /// <param name="minRevision">The revision of earlier pages, which another node may lack in a stale read; 0 for the first page.</param>
+    private ValueTask<ApiResponse> GetAsync(string operation, RequestTarget target, ReadConsistency consistency, long minRevision, CancellationToken caller)
+    {
+        target.Add(new ReadOptions { Consistency = consistency, MinRevision = consistency == ReadConsistency.Stale ? minRevision : 0 });
+        return runner.RunAsync(ApiRequest.Read(target.ToString(), operation, consistency), caller);
+    }
+}
