@@ -6,6 +6,7 @@ using RaftStore.Kvctl.Chaos;
 using RaftStore.Kvctl.Check;
 using RaftStore.Kvctl.Contexts;
 using RaftStore.Kvctl.Doctor;
+using RaftStore.Kvctl.History;
 using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Leases;
 using RaftStore.Kvctl.LocalCluster;
@@ -33,6 +34,9 @@ internal static class CommandRunner
         DelCommand.Create(),
         ListCommand.Create(),
         HistoryCommand.Create(),
+        LogCommand.Create(),
+        DiffCommand.Create(),
+        RevertCommand.Create(),
         TxnCommand.Create(),
         WatchCommand.Create(),
         LeaseCommand.Create(),

@@ -18,6 +18,8 @@ internal static class ParseErrors
         ["keys"] = "list",
         ["cat"] = "get",
         ["restore"] = "snapshot restore",
+        ["undo"] = "revert",
+        ["rollback"] = "revert",
         ["config"] = "settings",
         ["alarm"] = "status",
         ["defrag"] = "compact",
@@ -112,8 +114,8 @@ internal static class ParseErrors
     {
         (string name, Type type) = error.SymbolResult switch
         {
-            OptionResult option => (option.Option.Name, option.Option.ValueType),
-            ArgumentResult { Parent: OptionResult option } => (option.Option.Name, option.Option.ValueType),
+            OptionResult option => (NameOf(option), option.Option.ValueType),
+            ArgumentResult { Parent: OptionResult option } => (NameOf(option), option.Option.ValueType),
             ArgumentResult argument => (argument.Argument.Name, argument.Argument.ValueType),
             _ => ("", typeof(void)),
         };
@@ -129,6 +131,9 @@ internal static class ParseErrors
             _ => error.Message,
         };
     }
+
+    /// <summary>The long name that the user typed, which may be an alias.</summary>
+    private static string NameOf(OptionResult option) => option.IdentifierToken?.Value is ['-', '-', ..] typed ? typed : option.Option.Name;
 
     /// <summary>Suggests the kvctl form of an etcdctl-style command such as <c>del a --prefix</c>.</summary>
     private static string PrefixAfter(SymbolResult option) =>

@@ -57,7 +57,7 @@ internal sealed class BackupCommand
     private Command CreateRestore()
     {
         Option<long?> revision = new("--revision") { Description = "Restore the keys as they were at this revision.", HelpName = "N" };
-        Option<string> time = new("--time") { Description = "Restore the keys as they were at this time, such as 2026-03-01T14:05:00Z.", HelpName = "TIME" };
+        Option<string> time = new("--time") { Description = "Restore the keys as of this time (2026-03-01T14:05:00Z) or age (10m).", HelpName = "TIME" };
         Option<string> backup = new("--backup") { Description = "Start from this full backup, for example if a newer one is damaged.", HelpName = "NAME" };
         Command command = new("restore", "Creates a new cluster of one member, with a new id, from a backup and the archived changes. By default, restores "
             + "the newest archived revision.\n\nExample: kvctl backup restore s3://bucket/prod --revision 41 --data data/r1")
@@ -235,9 +235,8 @@ internal sealed class BackupCommand
 
     /// <summary>Parses a time. The time must include a time zone, because guessing the zone could shift the time by hours.</summary>
     private static DateTime? ParseTime(string? text) => text is null ? null
-        : text is [.., 'Z'] or [.., '+' or '-', _, _, ':', _, _]
-            && DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.None, out DateTimeOffset time) ? time.UtcDateTime
-        : throw new UsageException($"--time '{text}' is not a time with a zone, such as 2026-03-01T14:05:00Z or 2026-03-01T15:05:00+01:00");
+        : Moment.TryParse(text, out Moment? moment) && moment.Fix(DateTimeOffset.UtcNow).Time is { } time ? time.UtcDateTime
+        : throw new UsageException($"--time '{text}' is not a time with a zone, such as 2026-03-01T14:05:00Z, or an age, such as 10m");
 
     /// <summary>Reports progress once a second, and stops the work when the user interrupts it.</summary>
     private static Action<int> Progress(Session session, IEnumerable<ArchiveFile> files, CancellationToken cancellationToken)

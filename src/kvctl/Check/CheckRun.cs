@@ -201,7 +201,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     }
 
     private Task DeletePrefixAsync(CancellationToken cancellationToken) =>
-        DelCommand.DeletePrefixAsync(session, Session.KeyBytes("prefix", options.Prefix), cancellationToken);
+        DelCommand.DeletePrefixAsync(session, Session.KeyBytes("prefix", options.Prefix), onPage: null, cancellationToken);
 
     private Task DeleteKeysAsync() => options.KeepsKeys ? Task.CompletedTask : CleanUpAsync(
         DeletePrefixAsync,

@@ -10,22 +10,23 @@ internal static class CompactCommand
 {
     public static Command Create()
     {
-        var revision = new Argument<long>("REV") { Description = "The oldest revision that stays readable." };
+        var revision = new Argument<string>("REV") { Description = "The oldest revision that stays readable, or its age (7d) or time (2026-03-01T12:00:00Z)." };
         var command = new Command("compact", "Compacts the history before a revision. Current values stay.") { revision };
         command.Aliases.Add("compaction");
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            long target = Numbers.InRange(revision.Name, session.Parsed.GetValue(revision), min: 0L);
-            long present;
+            Moment moment = MomentOption.Parse(revision.Name, session.Parsed.GetValue(revision)!);
+            long target, present;
             try
             {
+                target = await MomentOption.ResolveAsync(session, moment, cancellationToken);
                 present = await session.Client.Maintenance.CompactAsync(target, cancellationToken);
             }
             catch (RaftStoreException e) when (e.Status == 410)
             {
                 // The revision is already compacted, perhaps by an earlier run of this command.
                 session.Print(session.IsJson ? Json.Line(new(AlreadyCompacted: true), KeysJson.Default.CompactOutput)
-                    : string.Create(CultureInfo.InvariantCulture, $"the history before revision {target} was dropped already\n"));
+                    : $"the history before {(moment.Revision is null ? "" : "revision ")}{moment} was dropped already\n");
                 return ExitCode.Ok;
             }
 

@@ -24,14 +24,21 @@ internal static class DelCommand
         command.Aliases.Add("rm");
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
+            long? first = null;
             DeleteResult result = (session.Parsed.GetValue(key), session.Parsed.GetValue(prefix)) switch
             {
                 ({ } one, null) => await session.Client.DeleteAsync(Session.KeyBytes("key", one), cancellationToken: cancellationToken),
-                (null, { Length: > 0 } many) => await DeletePrefixAsync(session, session.PrefixBytes(many), cancellationToken),
+                (null, { Length: > 0 } many) => await DeletePrefixAsync(session, session.PrefixBytes(many), revision => first ??= revision, cancellationToken),
                 (null, { }) => throw new UsageException("--prefix is empty; it would delete everything"),
                 _ => throw new UsageException("give either a KEY or --prefix P"),
             };
-            return Report(session, result);
+            int code = Report(session, result);
+            if (code == ExitCode.Ok && session is { IsJson: false, Io.IsOutputTerminal: true } && session.Parsed.GetValue(prefix) is { } common)
+            {
+                session.Note($"to undo this: kvctl revert {TextFormat.ShellWord(common)} --to {(first ?? result.Revision) - 1}");
+            }
+
+            return code;
         });
         return command;
     }
@@ -56,7 +63,8 @@ internal static class DelCommand
 
     /// <summary>Deletes a prefix in one request if the server allows it, otherwise page by page in key order. Each page is listed without a cursor, so neither
     /// compaction nor concurrent writes can end the deletion early.</summary>
-    public static async Task<DeleteResult> DeletePrefixAsync(Session session, byte[] prefix, CancellationToken cancellationToken)
+    /// <param name="onPage">Receives the revision of each page's deletion.</param>
+    public static async Task<DeleteResult> DeletePrefixAsync(Session session, byte[] prefix, Action<long>? onPage, CancellationToken cancellationToken)
     {
         KeyRange everything = KeyRange.Prefix(prefix);
         if (await TryDeleteAsync(session.Client, everything, cancellationToken) is { } atOnce)
@@ -86,6 +94,7 @@ internal static class DelCommand
                 }
 
                 deleted += result.Deleted;
+                onPage?.Invoke(result.Revision);
                 if (isLast)
                 {
                     return new DeleteResult { Applied = true, Revision = result.Revision, Deleted = deleted };

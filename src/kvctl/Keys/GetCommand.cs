@@ -12,13 +12,13 @@ internal static class GetCommand
     public static Command Create()
     {
         var key = new Argument<string>("KEY") { Description = "The key." };
-        var meta = new Option<bool>("--meta") { Description = "Print the key's revisions, version and size instead of its value." };
-        NumberOption<long> revision = SharedOptions.Revision("Read the value as of this revision of the store.");
+        var meta = new Option<bool>("--meta") { Description = "Print the key's revisions, version, size, time and author instead of its value." };
+        MomentOption at = SharedOptions.At("Read the value");
         var minRevision = new NumberOption<long>("--min-revision", "Wait until the serving node has this revision, such as the one of your last write.");
         var maxStaleness = new DurationOption("--max-staleness", "With --consistency stale: skip nodes that may be further behind than this, such as 2s.");
-        var command = new Command("get", "Prints the value of a key, byte for byte. On a terminal, control characters are escaped.") { key, meta, revision,
+        var command = new Command("get", "Prints the value of a key, byte for byte. On a terminal, control characters are escaped.") { key, meta, at,
             minRevision, maxStaleness };
-        command.SetAction(isWrite: false, (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             if (session.Parsed.GetValue(maxStaleness) is not null && session.Consistency != ReadConsistency.Stale)
             {
@@ -28,11 +28,12 @@ internal static class GetCommand
             ReadOptions read = new()
             {
                 Consistency = session.Consistency,
-                Revision = revision.GetValue(session),
                 MinRevision = minRevision.GetValue(session) ?? 0,
                 MaxStaleness = maxStaleness.GetValue(session),
+                Revision = await at.ResolveAsync(session, cancellationToken),
+                WithLastChange = true,
             };
-            return RunAsync(session, session.Parsed.GetValue(key)!, read, session.Parsed.GetValue(meta), cancellationToken);
+            return await RunAsync(session, session.Parsed.GetValue(key)!, read, session.Parsed.GetValue(meta), cancellationToken);
         });
         return command;
     }
@@ -68,10 +69,12 @@ internal static class GetCommand
         {
             long? stalenessMs = (long?)result.Staleness?.TotalMilliseconds;
             ItemOutput output = ItemOutput.Of(item) with { Revision = result.Revision, Node = result.Node, StalenessMs = stalenessMs };
-            session.Print(Json.Line(output, KeysJson.Default.ItemOutput));
+            session.Print(Json.Line(AuthoredOutput.Of(output, item.LastChange), KeysJson.Default.ItemOutput));
         }
         else if (isMeta)
         {
+            using DoubtNotes doubts = new(session.Io);
+            doubts.Add(item.ModRevision, item.LastChange);
             session.Print(Meta(result, item));
         }
         else if (session.Io.IsOutputTerminal)
@@ -97,6 +100,8 @@ internal static class GetCommand
             create revision  {item.CreateRevision}
             mod revision     {item.ModRevision}
             version          {item.Version}
+            time             {ChangeFormat.Time(item.LastChange)}
+            author           {ChangeFormat.Author(item.LastChange)}
             store revision   {result.Revision}
 
             """) + (item.Lease == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $"lease            {item.Lease}\n")) + staleness;

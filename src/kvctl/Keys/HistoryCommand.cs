@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using RaftStore.Client;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -14,7 +15,8 @@ internal static class HistoryCommand
         NumberOption<long> limit = SharedOptions.Limit("Stop after this many lines.");
         var command = new Command(
             "history",
-            "Prints the past values of a key, newest first. Each line is a revision, a version and the value, or a revision and 'deleted'.")
+            "Prints the past values of a key, newest first. Each line has a revision, a version or 'deleted', the value, the time and the author, "
+            + "separated by tabs.")
         {
             key, limit,
         };
@@ -30,6 +32,7 @@ internal static class HistoryCommand
 
     private static async Task<int> PrintTextAsync(Session session, IAsyncEnumerable<HistoryEntry> steps, long limit, string key)
     {
+        using DoubtNotes doubts = new(session.Io);
         long count = 0;
         await foreach (HistoryEntry step in steps)
         {
@@ -39,9 +42,9 @@ internal static class HistoryCommand
                 break;
             }
 
-            session.Print(step.Item is { } item
-                ? string.Create(CultureInfo.InvariantCulture, $"{item.ModRevision}\t{item.Version}\t{TerminalEscaper.Line(item.Value.Span)}\n")
-                : string.Create(CultureInfo.InvariantCulture, $"{step.DeletedRevision}\tdeleted\n"));
+            doubts.Add(step.Revision, step.Info);
+            string version = step.Item is { } item ? $"{item.Version}\t{TerminalEscaper.Line(item.Value.Span)}" : "deleted\t";
+            session.Print($"{step.Revision}\t{version}\t{ChangeFormat.Time(step.Info)}\t{ChangeFormat.Author(step.Info)}\n");
             if (++count == limit)
             {
                 return ExitCode.Ok;
@@ -74,11 +77,11 @@ internal static class HistoryCommand
 
             if (step.Item is { } item)
             {
-                Json.Append(json, ItemOutput.Of(item), KeysJson.Default.ItemOutput);
+                Json.Append(json, AuthoredOutput.Of(ItemOutput.Of(item), step.Info), KeysJson.Default.ItemOutput);
             }
             else
             {
-                Json.Append(json, new(step.DeletedRevision), KeysJson.Default.DeletionOutput);
+                Json.Append(json, AuthoredOutput.Of(new DeletionOutput(step.Revision), step.Info), KeysJson.Default.DeletionOutput);
             }
 
             await json.FlushAsync();
@@ -107,7 +110,7 @@ internal static class HistoryCommand
             GetResult? result = await ReadAsync(session, key, revision, cancellationToken);
             if (result is null)
             {
-                yield return new HistoryEntry(null, 0, Compacted: true);
+                yield return new HistoryEntry(null, 0, null, Compacted: true);
                 yield break;
             }
 
@@ -117,7 +120,8 @@ internal static class HistoryCommand
                 yield break;
             }
 
-            yield return new HistoryEntry(result.Entry, result.Entry is null ? made : 0, Compacted: false);
+            ChangeInfo? info = result.Entry is { } entry ? entry.LastChange : await FindDeletionAsync(session, key, made, cancellationToken);
+            yield return new HistoryEntry(result.Entry, made, info, Compacted: false);
             revision = made - 1;
         }
     }
@@ -127,7 +131,8 @@ internal static class HistoryCommand
     {
         try
         {
-            return await session.Client.ReadAsync(key, new ReadOptions { Consistency = session.Consistency, Revision = revision }, cancellationToken);
+            ReadOptions options = new() { Consistency = session.Consistency, Revision = revision, WithLastChange = true };
+            return await session.Client.ReadAsync(key, options, cancellationToken);
         }
         catch (RaftStoreException e) when (e.Status == 410 && revision is not null)
         {
@@ -135,6 +140,20 @@ internal static class HistoryCommand
         }
     }
 
+    /// <summary>The time and the author of a deletion; null if it has just been compacted, or if the node is too old to have a log.</summary>
+    private static async Task<ChangeInfo?> FindDeletionAsync(Session session, ReadOnlyMemory<byte> key, long revision, CancellationToken cancellationToken)
+    {
+        try
+        {
+            LogOptions options = new() { Since = Moment.FromRevision(revision - 1), Until = Moment.FromRevision(revision), Consistency = session.Consistency };
+            return (await session.Client.History.LogAsync(KeyRange.Only(key), options, cancellationToken).FirstOrDefaultAsync(cancellationToken))?.Info;
+        }
+        catch (RaftStoreException e) when (e.Status is 404 or 410)
+        {
+            return null;
+        }
+    }
+
     /// <summary>An entry of the history: a version, a deletion, or the compaction boundary.</summary>
-    private sealed record HistoryEntry(StoreEntry? Item, long DeletedRevision, bool Compacted);
+    private sealed record HistoryEntry(StoreEntry? Item, long Revision, ChangeInfo? Info, bool Compacted);
 }

@@ -1,6 +1,8 @@
 using System.Text.Json.Serialization;
 using System.Text.Unicode;
 using RaftStore.Client;
+using RaftStore.Contracts;
+using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Keys;
 
@@ -10,9 +12,37 @@ internal sealed record PairOutput(string Key, string? Value, string Encoding)
     public static PairOutput Of(StoreEntry item, bool withValue = true) => Utf8.IsValid(item.Key.Span) && (!withValue || Utf8.IsValid(item.Value.Span))
         ? new(item.Key.ToString(), withValue ? item.Value.ToString() : null, "utf8")
         : new(Convert.ToBase64String(item.Key.Span), withValue ? Convert.ToBase64String(item.Value.Span) : null, "base64");
+
+    public static PairOutput OfKey(ByteSequence key) => Of(new StoreEntry(key, default), withValue: false);
+}
+
+/// <summary>Output that can have the time and the author of a change.</summary>
+internal abstract record AuthoredOutput
+{
+    /// <summary>RFC 3339; absent if unknown.</summary>
+    public string? Time { get; init; }
+
+    /// <summary>True, or absent.</summary>
+    public bool? TimeInDoubt { get; init; }
+
+    public string? Author { get; init; }
+
+    public string? AuthorKind { get; init; }
+
+    /// <summary>Adds the time and the author.</summary>
+    /// <param name="info">Null if they are unknown.</param>
+    public static T Of<T>(T output, ChangeInfo? info)
+        where T : AuthoredOutput => output with
+        {
+            Time = info is null ? null : Moment.Format(info.Time),
+            TimeInDoubt = ChangeFormat.IsInDoubt(info) ? true : null,
+            Author = info?.Author ?? ChangeFormat.Unknown,
+            AuthorKind = info?.AuthorKind ?? ChangeFormat.Unknown,
+        };
 }
 
 internal sealed record ItemOutput(string Key, string? Value, string Encoding, long CreateRevision, long ModRevision, long Version, string? Lease)
+    : AuthoredOutput
 {
     /// <summary>Only for <c>get</c>: the store's revision.</summary>
     public long? Revision { get; init; }
@@ -39,7 +69,7 @@ internal sealed record PutWithPrevOutput(
 
 internal sealed record CountOutput(long Count);
 
-internal sealed record DeletionOutput(long ModRevision, bool Deleted = true);
+internal sealed record DeletionOutput(long ModRevision, bool Deleted = true) : AuthoredOutput;
 
 internal sealed record WatchOutput(long Revision, IEnumerable<EventOutput> Events);
 

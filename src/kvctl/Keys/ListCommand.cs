@@ -17,19 +17,19 @@ internal static class ListCommand
         NumberOption<long> limit = SharedOptions.Limit("Stop after this many keys.");
         var keysOnly = new Option<bool>("--keys-only") { Description = "Leave out the values." };
         var count = new Option<bool>("--count") { Description = "Print only how many keys there are." };
-        NumberOption<long> revision = SharedOptions.Revision("List the keys as of this revision of the store.");
+        MomentOption at = SharedOptions.At("List the keys");
         var command = new Command(
             "list",
             "Lists keys and values in byte order, all as of one revision. Each line is a key, a tab and its value, with control characters escaped.")
         {
-            prefix, prefixOption, start, end, reverse, limit, keysOnly, count, revision,
+            prefix, prefixOption, start, end, reverse, limit, keysOnly, count, at,
         };
         command.Aliases.Add("ls");
-        command.SetAction(isWrite: false, (session, cancellationToken) =>
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             ParseResult parsed = session.Parsed;
-            (long? past, long? limitValue) = (revision.GetValue(session), limit.GetValue(session));
             KeyRange range = Range(session, parsed.GetValue(prefix), parsed.GetValue(prefixOption), parsed.GetValue(start), parsed.GetValue(end));
+            (long? limitValue, long? past) = (limit.GetValue(session), await at.ResolveAsync(session, cancellationToken));
             var options = new ListOptions
             {
                 KeysOnly = parsed.GetValue(keysOnly),
@@ -39,7 +39,7 @@ internal static class ListCommand
                 Limit = limitValue,
             };
             return parsed.GetValue(count)
-                ? CountAsync(session, range, past, cancellationToken) : ListAsync(session, range, options, cancellationToken);
+                ? await CountAsync(session, range, past, cancellationToken) : await ListAsync(session, range, options, cancellationToken);
         });
         return command;
     }

@@ -11,7 +11,8 @@ internal static class WatchCommand
     {
         var key = new Argument<string?>("KEY") { Description = "The key.", Arity = ArgumentArity.ZeroOrOne };
         var prefix = new Option<string?>("--prefix") { Description = "Watch all keys that begin with this instead; \"\" is every key.", HelpName = "P" };
-        var from = new NumberOption<long>("--from-revision", "Begin with the changes of this revision. Default: the next ones.") { Min = 1 };
+        var from = new MomentOption(
+            "--from-revision", "Begin with the changes of this revision, or with those after this age (10m) or time. Default: the next ones.", "--at");
         var command = new Command(
             "watch",
             "Prints every change of a key, or of all keys with a prefix, until you press Ctrl-C. Each line is the revision, 'put', 'delete' or 'expire', the "
@@ -22,7 +23,15 @@ internal static class WatchCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             (string? name, string? common) = (session.Parsed.GetValue(key), session.Parsed.GetValue(prefix));
-            WatchOptions wanted = new() { FromRevision = from.GetValue(session) };
+            WatchOptions wanted = new()
+            {
+                FromRevision = from.GetValue(session) switch
+                {
+                    null => null,
+                    { Revision: { } revision } => Numbers.InRange(from.Name, revision, min: 1L),
+                    var time => await MomentOption.ResolveAsync(session, time, cancellationToken) + 1,
+                },
+            };
             IAsyncEnumerable<WatchUpdate> updates = (name, common) switch
             {
                 ({ }, null) => session.Client.WatchAsync(Session.KeyBytes("key", name), wanted, cancellationToken),
@@ -56,20 +65,13 @@ internal static class WatchCommand
         return command;
     }
 
-    private static string Name(KeyChangeKind kind) => kind switch
-    {
-        KeyChangeKind.Put => "put",
-        KeyChangeKind.Expire => "expire",
-        _ => "delete",
-    };
-
     private static string ToText(WatchUpdate update)
     {
         StringBuilder text = new();
         foreach (KeyChange change in update.Changes)
         {
             bool isPut = change.Kind == KeyChangeKind.Put;
-            text.Append(CultureInfo.InvariantCulture, $"{update.Revision}\t{Name(change.Kind)}\t{TerminalEscaper.Line(change.Entry.Key.Span)}");
+            text.Append(CultureInfo.InvariantCulture, $"{update.Revision}\t{ChangeFormat.Name(change.Kind)}\t{TerminalEscaper.Line(change.Entry.Key.Span)}");
             text.Append(isPut ? "\t" + TerminalEscaper.Line(change.Entry.Value.Span) : "").Append('\n');
         }
 
@@ -78,6 +80,6 @@ internal static class WatchCommand
 
     private static string ToJson(WatchUpdate update) => Json.Line(
         new(update.Revision, update.Changes.Select(change =>
-            new EventOutput(Name(change.Kind), ItemOutput.Of(change.Entry, withValue: change.Kind == KeyChangeKind.Put)))),
+            new EventOutput(ChangeFormat.Name(change.Kind), ItemOutput.Of(change.Entry, withValue: change.Kind == KeyChangeKind.Put)))),
         KeysJson.Default.WatchOutput);
 }

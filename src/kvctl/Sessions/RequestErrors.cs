@@ -47,7 +47,7 @@ internal static class RequestErrors
     public static int CodeOf(RaftStoreException failure) => failure switch
     {
         { Outcome: not WriteOutcome.NotApplied } => ExitCode.Unknown,
-        { Code: RaftStoreErrorCode.WrongCluster } => ExitCode.Usage,
+        { Code: RaftStoreErrorCode.WrongCluster or RaftStoreErrorCode.TimeInDoubt } => ExitCode.Usage,
         { IsDenied: true } => ExitCode.Denied,
         { Status: 409 or 412 } => ExitCode.ConditionFailed,
         { Status: 404, Type: null } => ExitCode.Unavailable,
@@ -64,7 +64,7 @@ internal static class RequestErrors
         }
 
         bool isWrite = command is "put" or "del" or "compact" or "settings set" or "transfer" or "txn" or "import" or "lease grant" or "lease revoke"
-            or "upgrade finalize" or "quota set" or "quota delete"
+            or "revert" or "upgrade finalize" or "quota set" or "quota delete"
             || (command.StartsWith("member ", StringComparison.Ordinal) && command != "member list");
         return isWrite ? "not applied. " : "";
     }
@@ -74,6 +74,7 @@ internal static class RequestErrors
         "transfer" => "check who leads (kvctl status)",
         "upgrade finalize" => "check the rules version (kvctl status)",
         "compact" => "check the compacted revision (kvctl status -o json)",
+        "revert" => "check the newest change (kvctl log)",
         "settings set" => "check the settings (kvctl settings)",
         "quota set" or "quota delete" => "check the quotas (kvctl quota list)",
         "lease grant" or "lease revoke" => "look at kvctl lease list",

@@ -38,8 +38,8 @@ public sealed class DataCommandTests
 
         Assert.Equal("/v1/kv/k/%C3%BC?consistency=stale&min_revision=7&max_staleness=2000ms", server.Requests[0].Target);
         Assert.Equal(
-            """{"key":"k/ü","value":"grüße","encoding":"utf8","createRevision":1,"modRevision":5,"version":2,"revision":9,"node":"n2","stalenessMs":40}"""
-                + "\n",
+            """{"key":"k/ü","value":"grüße","encoding":"utf8","createRevision":1,"modRevision":5,"version":2,"revision":9,"node":"n2","stalenessMs":40,"""
+                + "\"author\":\"unknown\",\"authorKind\":\"unknown\"}\n",
             ran.Text);
     }
 

@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Keys;
@@ -5,6 +6,10 @@ namespace RaftStore.Kvctl.Tests.Keys;
 /// <summary><c>history</c>, <c>compact</c>, and reads of the past.</summary>
 public sealed class HistoryCommandTests
 {
+    private const string Three = "8\t2\tthree\\n\t2020-01-01T00:00:08.000Z\tci (token)\n";
+    private const string Deleted = "5\tdeleted\t\t2020-01-01T00:00:05.000Z\tada\n";
+    private const string Two = "3\t2\ttwo\tunknown\tunknown\n";
+
     [Fact]
     public async Task History_KeyDeletedAndRecreated_ShowsAllVersions()
     {
@@ -12,9 +17,10 @@ public sealed class HistoryCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "history", "k");
 
-        Assert.Equal((0, "8\t2\tthree\\n\n5\tdeleted\n3\t2\ttwo\n2\t2\tone\n", ""), (ran.Code, ran.Text, ran.Error));
-        Assert.Equal(["/v1/kv/k", "/v1/kv/k?revision=7", "/v1/kv/k?revision=4", "/v1/kv/k?revision=2", "/v1/kv/k?revision=1"],
-            server.Requests.Select(request => request.Target));
+        Assert.Equal((0, Three + Deleted + Two + "2\t2\tone\tunknown\tunknown\n", ""), (ran.Code, ran.Text, ran.Error));
+        Assert.Equal(
+            ["/v1/kv/k", "/v1/kv/k?revision=7", "/v1/changes?key=k&since=4&until=5", "/v1/kv/k?revision=4", "/v1/kv/k?revision=2", "/v1/kv/k?revision=1"],
+            server.Requests.Select(request => request.Target.Split("&limit")[0]));
     }
 
     [Fact]
@@ -24,7 +30,7 @@ public sealed class HistoryCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "history", "k", "--consistency", "stale");
 
-        Assert.Equal((0, "8\t2\tthree\\n\n5\tdeleted\n3\t2\ttwo\n"), (ran.Code, ran.Text));
+        Assert.Equal((0, Three + Deleted + Two), (ran.Code, ran.Text));
         Assert.Contains("compacted", ran.Error, StringComparison.Ordinal);
         Assert.Equal("/v1/kv/k?consistency=stale&revision=7", server.Requests[1].Target);
     }
@@ -36,7 +42,7 @@ public sealed class HistoryCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "history", "k", "--limit", "2");
 
-        Assert.Equal((0, "8\t2\tthree\\n\n5\tdeleted\n", 2), (ran.Code, ran.Text, server.Requests.Count));
+        Assert.Equal((0, Three + Deleted, 3), (ran.Code, ran.Text, server.Requests.Count));
     }
 
     [Fact]
@@ -47,8 +53,9 @@ public sealed class HistoryCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "history", "k", "-o", "json");
 
         Assert.Equal(
-            """{"versions":[{"key":"k","value":"three\n","encoding":"utf8","createRevision":1,"modRevision":8,"version":2},{"modRevision":5,"deleted":true},"""
-            + """{"key":"k","value":"two","encoding":"utf8","createRevision":1,"modRevision":3,"version":2}],"compacted":true}""" + "\n",
+            """{"versions":[{"key":"k","value":"three\n","encoding":"utf8","createRevision":1,"modRevision":8,"version":2,"time":"2020-01-01T00:00:08.000Z","author":"ci","authorKind":"token"},"""
+            + """{"modRevision":5,"deleted":true,"time":"2020-01-01T00:00:05.000Z","author":"ada","authorKind":"user"},"""
+            + """{"key":"k","value":"two","encoding":"utf8","createRevision":1,"modRevision":3,"version":2,"author":"unknown","authorKind":"unknown"}],"compacted":true}""" + "\n",
             ran.Text);
     }
 
@@ -116,6 +123,49 @@ public sealed class HistoryCommandTests
             server.Requests.Select(request => request.Target));
     }
 
+    [Theory]
+    [InlineData("get k --at 10m", "/v1/kv/k?revision=4")]
+    [InlineData("list p --at 10m", "/v1/kv?prefix=p&revision=4")]
+    [InlineData("watch k --at 10m", "/v1/watch?key=k&progress=3s&from_revision=5")]
+    [InlineData("compact 10m", """/v1/compact{"revision":4}""")]
+    public async Task Command_Age_IsResolvedByThisMachinesClock(string line, string last)
+    {
+        using var server = new ScriptedServer(request => request.Target.Split("limit=")[^1] == "1" ? Reply.Json(200, """{"revision":9,"count":0}""")
+            : request.Target.StartsWith("/v1/revision", StringComparison.Ordinal) ? Reply.Json(200, """{"revision":4,"compactedRevision":0}""")
+            : Reply.Problem(403, "forbidden", "not-applied"));
+        DateTimeOffset before = DateTimeOffset.UtcNow.AddMilliseconds(-1);
+
+        await Shell.RunAsync(server, line.Split(' '));
+
+        DateTimeOffset sent = DateTimeOffset.Parse(server.Requests[0].Target["/v1/revision?at=".Length..], CultureInfo.InvariantCulture);
+        Assert.InRange(sent.AddMinutes(10), before, DateTimeOffset.UtcNow);
+        Assert.Equal(last, server.Requests[^1].Target + server.Requests[^1].BodyText);
+    }
+
+    [Theory]
+    [InlineData("9999-01-01T00:00:00Z", true)]
+    [InlineData("2020-01-01T00:00:00Z", false)]
+    public async Task Get_NextChangeIsDatedInTheFuture_SaysThatTimesAreInDoubt(string next, bool isInDoubt)
+    {
+        using var server = new ScriptedServer((_, before) =>
+            before == 0 ? Reply.Json(200, $$"""{"revision":4,"compactedRevision":0,"nextChangeTime":"{{next}}"}""") : Reply.Value("then", 3));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "get", "k", "--at", "2019-01-01T00:00:00Z");
+
+        Assert.Equal(("then", isInDoubt), (ran.Text, ran.Error.Contains("the times from revision 5 on are in doubt", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public async Task DelPrefix_OnATerminal_SaysHowToUndoIt()
+    {
+        using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":10,"deleted":7}"""));
+
+        Shell.Ran ran = await Shell.RunAsync(
+            ["del", "--prefix", "it's/", "--timeout", "80s", "--endpoints", server.Endpoint.ToString()], [], isTerminal: true, _ => null);
+
+        Assert.Equal(("deleted 7, revision 10\n", "kvctl: to undo this: kvctl revert 'it'\\''s/' --to 9\n"), (ran.Text, ran.Error));
+    }
+
     [Fact]
     public async Task Get_CompactedRevision_ExitsWith2NotAsMissing()
     {
@@ -131,8 +181,10 @@ public sealed class HistoryCommandTests
         long revision = at < 0 ? 9 : long.Parse(request.Target[(at + 9)..].Split('&')[0]);
         return revision switch
         {
+            _ when request.Target.StartsWith("/v1/changes", StringComparison.Ordinal) => Reply.Json(200,
+                """{"since":4,"revisions":[{"revision":5,"author":"ada","authorKind":"user","puts":0,"deletes":1,"changes":[],"time":"2020-01-01T00:00:05Z"}]}"""),
             _ when revision < compacted - 1 => Reply.Problem(410, "compacted", null),
-            >= 8 => Reply.Value("three\n", 8),
+            >= 8 => Reply.Value("three\n", 8, "RaftStore-Time: 2020-01-01T00:00:08.000Z", "RaftStore-Author: token:ci"),
             >= 5 => Reply.NotFound("RaftStore-Deleted-Revision: 5"),
             >= 3 => Reply.Value("two", 3),
             2 => Reply.Value("one", 2),

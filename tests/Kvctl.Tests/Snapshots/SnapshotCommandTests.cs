@@ -284,7 +284,7 @@ public sealed class SnapshotCommandTests : IDisposable
         }
 
         store.Publish();
-        Configuration members = new([new Member(new NodeId(1), "n1", "127.0.0.1:7501", "")]);
+        Raft.Membership.Configuration members = new([new Member(new NodeId(1), "n1", "127.0.0.1:7501", "")]);
         using MemoryStream bytes = new();
         using SnapshotEncoder encoder = new(new ClusterId(0xAB), new SnapshotMetadata(new EntryId(7, 3), 60, members, 0), bytes.Write);
         store.Current.WriteSnapshot(encoder);

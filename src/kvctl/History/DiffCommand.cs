@@ -1,0 +1,87 @@
+using RaftStore.Client;
+using RaftStore.Contracts;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.History;
+
+/// <summary><c>kvctl diff [PREFIX] --from MOMENT</c>: what differs between two moments.</summary>
+internal static class DiffCommand
+{
+    public static Command Create()
+    {
+        var prefix = new Argument<string?>("PREFIX") { Description = "Compare the keys that begin with this. Default: all.", Arity = ArgumentArity.ZeroOrOne };
+        var from = new MomentOption("--from", "The revision, age (10m) or time (2026-03-01T12:00:00Z) to start from.") { Required = true };
+        var to = new MomentOption("--to", "The moment to compare it with. Default: now.");
+        var keysOnly = new Option<bool>("--keys-only") { Description = "Print one line for each key: 'created', 'changed' or 'deleted', a tab and the key." };
+        var summary = new Option<bool>("--summary") { Description = "Print only how many keys were created, changed and deleted." };
+        var command = new Command("diff", "Shows what differs between two moments, as a unified diff. A binary value or a very large change gets one line."
+            + "\n\nExample: kvctl diff config/ --from 10m")
+        {
+            prefix, from, to, keysOnly, summary,
+        };
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
+        {
+            KeyRange range = KeyRange.Prefix(session.PrefixBytes(session.Parsed.GetValue(prefix) ?? ""));
+            long first = await MomentOption.ResolveAsync(session, from.GetValue(session)!, cancellationToken);
+            long last = await to.ResolveAsync(session, cancellationToken)
+                ?? (await session.Client.History.ResolveAsync(null, session.Consistency, cancellationToken)).Revision;
+            bool isSummary = session.Parsed.GetValue(summary);
+            DiffOptions options = new()
+            {
+                To = Moment.FromRevision(last),
+                KeysOnly = isSummary || session.Parsed.GetValue(keysOnly),
+                Consistency = session.Consistency,
+            };
+            IAsyncEnumerable<EntryDifference> differences = session.Client.History.DiffAsync(range, Moment.FromRevision(first), options, cancellationToken);
+            await (isSummary ? SummarizeAsync(session, differences, first, last)
+                : session.IsJson ? PrintJsonAsync(session, $$"""{"from":{{first}},"to":{{last}}""", differences, !options.KeysOnly)
+                : PrintTextAsync(session, differences, !options.KeysOnly));
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    /// <summary>Prints a unified diff, or one line for each key.</summary>
+    public static async Task PrintTextAsync(Session session, IAsyncEnumerable<EntryDifference> differences, bool withValues)
+    {
+        await foreach (EntryDifference difference in differences)
+        {
+            if (withValues)
+            {
+                DiffPrinter.Print(session.Io, difference.Key.Span, difference.Before?.Value.ToArray(), difference.After?.Value.ToArray());
+            }
+            else
+            {
+                string kind = difference.Before is null ? "created" : difference.After is null ? "deleted" : "changed";
+                session.Print($"{kind}\t{TerminalEscaper.Line(difference.Key.Span)}\n");
+            }
+        }
+    }
+
+    /// <summary>Prints a JSON object that ends in the array <c>changes</c>. Nothing is printed if the first request fails.</summary>
+    /// <param name="start">The object's other members, without the closing brace.</param>
+    public static async Task PrintJsonAsync(Session session, string start, IAsyncEnumerable<EntryDifference> differences, bool withValues)
+    {
+        string? head = start + ",\"changes\":[";
+        await foreach (EntryDifference difference in differences)
+        {
+            session.Print((head ?? ",") + Json.Serialize(DifferenceOutput.Of(difference, withValues), HistoryJson.Default.DifferenceOutput));
+            head = null;
+        }
+
+        session.Print(head + "]}\n");
+    }
+
+    private static async Task SummarizeAsync(Session session, IAsyncEnumerable<EntryDifference> differences, long from, long to)
+    {
+        (long created, long changed, long deleted) = (0, 0, 0);
+        await foreach (EntryDifference difference in differences)
+        {
+            _ = difference.Before is null ? created++ : difference.After is null ? deleted++ : changed++;
+        }
+
+        session.Print(session.IsJson ? Json.Line(new(from, to, created, changed, deleted), HistoryJson.Default.DiffSummaryOutput)
+            : $"from revision {from} to {to}: {created} created, {changed} changed, {deleted} deleted\n");
+    }
+}

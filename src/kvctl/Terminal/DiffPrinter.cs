@@ -1,0 +1,62 @@
+using System.Text.Unicode;
+using DiffPlex.Renderer;
+
+namespace RaftStore.Kvctl.Terminal;
+
+/// <summary>Prints two values of a key as a unified diff, with control characters escaped. A binary value or a very large change gets one line.</summary>
+internal static class DiffPrinter
+{
+    /// <summary>The most lines from the first difference to the last, in both values together. In the worst case, the time grows with their square.</summary>
+    private const int MaxChangedLines = 10_000;
+
+    /// <summary>The longest diff of one key. Nobody reads more.</summary>
+    private const int MaxCharacters = 128 << 10;
+
+    private const string Absent = "/dev/null";
+
+    /// <summary>Prints the diff of one key to standard output.</summary>
+    /// <param name="before">Null if the key did not exist.</param>
+    /// <param name="after">Null if the key no longer exists.</param>
+    public static void Print(CommandIo io, ReadOnlySpan<byte> key, byte[]? before, byte[]? after)
+    {
+        string name = TerminalEscaper.Line(key);
+        io.Output.Write(Encoding.UTF8.GetBytes($"--- {(before is null ? Absent : name)}\n+++ {(after is null ? Absent : name)}\n{Body(before, after)}"));
+    }
+
+    private static string Body(byte[]? before, byte[]? after)
+    {
+        bool isText = IsText(before) && IsText(after);
+        string? hunks = isText && ChangedLines(before, after) <= MaxChangedLines ? Hunks(before, after) : null;
+        return hunks is { Length: > 0 and <= MaxCharacters } || (before is null or [] && after is null or []) ? hunks!
+            : $"{(!isText ? "Binary values" : hunks is "" ? "Values" : "Large values")} differ: {SizeOf(before)} before, {SizeOf(after)} after\n";
+    }
+
+    private static string SizeOf(byte[]? value) => value is null ? "none" : TextFormat.Count(value.Length, "byte");
+
+    private static bool IsText(ReadOnlySpan<byte> value) => Utf8.IsValid(value) && !value.Contains((byte)0);
+
+    private static int ChangedLines(ReadOnlySpan<byte> before, ReadOnlySpan<byte> after)
+    {
+        int start = before.CommonPrefixLength(after);
+        int end = 0;
+        while (start + end < Math.Min(before.Length, after.Length) && before[^(end + 1)] == after[^(end + 1)])
+        {
+            end++;
+        }
+
+        return before[start..^end].Count((byte)'\n') + after[start..^end].Count((byte)'\n');
+    }
+
+    private static string Hunks(byte[]? before, byte[]? after)
+    {
+        // Most values lack a final line break, so that is not marked. If only one value has it, it shows as an empty last line.
+        int cut = before is null or [_, .., (byte)'\n'] && after is null or [_, .., (byte)'\n'] ? 1 : 0;
+        string diff = UnidiffRenderer.GenerateUnidiff(TextOf(before), TextOf(after), ignoreWhitespace: false);
+
+        // Drop the library's file names. It also numbers an empty side from 1, but the format requires 0.
+        return diff.ReplaceLineEndings("\n").Split('\n', 4) is [_, _, var ranges, var rest]
+            ? $"{ranges.Replace("-1,0 ", "-0,0 ", StringComparison.Ordinal).Replace("+1,0 ", "+0,0 ", StringComparison.Ordinal)}\n{rest}" : "";
+
+        string TextOf(byte[]? value) => value is null ? "" : TerminalEscaper.Terminal(value.AsSpan(0, value.Length - cut));
+    }
+}
