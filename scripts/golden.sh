@@ -41,7 +41,7 @@ field() { sed -E "s/.*\"$1\":\"?([0-9]+).*/\1/"; }
 
 # Every kind of command, and every case in which two rules versions differ. $1 is a digit that keeps the rounds apart.
 round() {
-  local token session
+  local token session revision
   call root PUT "/v1/kv/plain/$1/[1-300]" "value $1"
   call root PUT "/v1/kv/plain/$1/[1-200]?prev=true" "again $1"
   call root PUT "/v1/kv/plain/$1/1" refused 'If-None-Match: *'
@@ -101,6 +101,16 @@ round() {
   # More logins than rules version 5 keeps. curl repeats the request for each fragment, and does not send the fragment.
   call ada POST '/v1/auth/login#[1-1001]' '{"user":"ada","password":"secret"}'
   call root POST /v1/auth/tokens '{"name":"machine'"$1"'","roles":["ada"]}'
+
+  # A revert that restores, deletes and leaves a key, by an account that is then deleted.
+  call root PUT "/v1/auth/users/former$1" '{"password":"secret","roles":["ada"]}'
+  revision=$(call ada PUT "/v1/kv/ada/undo/$1/old" value | field revision)
+  call ada DELETE "/v1/kv/ada/undo/$1/old"
+  call ada PUT "/v1/kv/ada/undo/$1/new" value
+  call ada PUT "/v1/kv/ada/undo/$1/leased?ttl=87600h" value
+  call "former$1" POST "/v1/revert?prefix=ada/undo/" '{"to":"'"$revision"'"}'
+  call root DELETE "/v1/auth/users/former$1"
+
   call root PATCH /v1/cluster/settings '{"historyAge":"'"$1"'000h"}'
   call root POST /v1/compact '{"revision":'"$(($(call root GET /v1/status | field revision) - 3))"'}'
   while call root GET /v1/kv/ttl/short | grep -q expires; do sleep 0.2; done

@@ -67,7 +67,7 @@ public sealed partial record Moment
     /// <summary>Formats a time as the API does: in UTC, with milliseconds.</summary>
     public static string Format(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
 
-    /// <summary>Replaces an age by the time that it means now. An age that reaches back before 1970 means 1970. Any other moment is returned as it is.</summary>
+    /// <summary>Replaces an age by the time that it means now. An age beyond 1970 means 1970. Any other moment is returned as it is.</summary>
     public Moment Fix(DateTimeOffset now) => Age is not { } age ? this : FromTime(age < now - DateTimeOffset.UnixEpoch ? now - age : DateTimeOffset.UnixEpoch);
 
     /// <summary>The text that <see cref="TryParse"/> reads.</summary>

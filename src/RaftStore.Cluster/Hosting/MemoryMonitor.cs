@@ -63,6 +63,11 @@ internal sealed class MemoryMonitor : IDisposable
             || (limits?.EffectiveQuotaBytes > budget.QuotaBytes && storeBytes + margin > budget.QuotaBytes);
     }
 
+    /// <summary>Whether to avoid another long pause. A background collection frees garbage for reuse, but returns little to the OS. So the process may exceed
+    /// its budget by an eighth, which the default budget leaves free in a container.</summary>
+    internal static bool MayCollectInBackground(MemoryBudget budget, long residentBytes, long lastPauseMs) =>
+        lastPauseMs >= LongPauseMs && residentBytes < budget.TotalBytes / 8 * 9;
+
     private void Check()
     {
         long storeBytes = _replica.StoreMemoryBytes;
@@ -108,9 +113,8 @@ internal sealed class MemoryMonitor : IDisposable
         long residentBytes = Environment.WorkingSet;
         _collectedBytes = Math.Min(_collectedBytes, residentBytes - storeBytes);
         bool hasGrown = residentBytes > _budget.TotalBytes / 4 * 3 && residentBytes - storeBytes > _collectedBytes + (_budget.TotalBytes / 32);
-        if (hasGrown && !_isLow && _lastPauseMs >= LongPauseMs && residentBytes < _budget.TotalBytes / 8 * 9)
+        if (hasGrown && !_isLow && MayCollectInBackground(_budget, residentBytes, _lastPauseMs))
         {
-            // A background collection frees garbage for reuse, but returns little to the OS. So it may let the process exceed its budget by an eighth.
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
             _collectedBytes = residentBytes - storeBytes;
         }

@@ -112,6 +112,9 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
         await KvctlAsync(0, Nodes, "upgrade", "finalize");
         await _cluster.PutAsync(Nodes[2], "after", "value");
+        JsonElement log = (await Nodes[1].Http.JsonAsync("/v1/changes"))!.Value.GetProperty("revisions");
+        Assert.Equal([("anonymous", true), ("unknown", false)],
+            log.EnumerateArray().Select(one => (one.GetProperty("author").GetString(), one.TryGetProperty("time", out _))));
         Assert.Equal(0, await Nodes[2].StopAsync());
         Nodes[2].DllPath = Old;
         Nodes[2].Start();
@@ -158,6 +161,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
             (HttpMethod.Post, "/v3/kv/put", """{"key":"dC8x","ignore_value":true}"""),
             (HttpMethod.Put, "/v1/kv/large", new string('v', 1_400_000)),
             (HttpMethod.Put, "/v1/kv/short?ttl=1s", "v"),
+            (HttpMethod.Post, "/v1/revert?prefix=u/", """{"to":"0s"}"""),
             (HttpMethod.Post, "/v1/revision/bump", """{"above":5}"""),
             (HttpMethod.Patch, "/v1/cluster/settings", """{"keyBytesMax":65536}"""),
             (HttpMethod.Patch, "/v1/cluster/settings", """{"quotaBytes":0,"rangeKeysMax":0,"historyAge":"none"}"""),

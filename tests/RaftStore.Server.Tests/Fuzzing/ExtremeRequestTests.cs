@@ -43,6 +43,7 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
     [
         "key", "key64", "prefix", "prefix64", "start", "end64", "limit", "cursor", "encoding", "consistency", "revision", "min_revision",
         "consistency=stale&max_staleness", "from_revision", "filter", "progress", "ttl", "lease", "token", "at", "redirect", "force", "timeout",
+        "since", "until", "from", "to", "changes",
     ];
 
     private static readonly string[] Headers =
@@ -61,6 +62,7 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
         ["/v1/leases"] = """{"ttl":"1h","id":"7"}""",
         ["/v1/locks/{**name}"] = """{"ttl":"1s","wait":"1ms","owner":"a"}""",
         ["/v1/quotas"] = """{"maxBytes":1073741824,"maxKeys":1000}""",
+        ["/v1/revert"] = """{"to":"1","unchangedSince":1}""",
         ["/v1/compact"] = """{"revision":2}""",
         ["/v1/revision/bump"] = """{"above":2}""",
         ["/v1/cluster/settings"] = """{"quotaBytes":8589934592,"historyAge":"10m"}""",

@@ -32,6 +32,14 @@ public sealed class MemoryBudgetTests
     public void Memory_IsLowOnlyIfTheQuotaDoesNotProtectIt(long quotaMiB, long storeMiB, long heapMiB, bool wasLow, bool isLow) => Assert.Equal(isLow,
         MemoryMonitor.IsLow(new(512 << 20, TimeProvider.System), new KvLimits { QuotaBytes = quotaMiB << 20 }, storeMiB << 20, heapMiB << 20, wasLow));
 
+    // The budget of 384 MiB is the default in a container of 512 MiB.
+    [Theory]
+    [InlineData(400, 199, false)]
+    [InlineData(400, 200, true)]
+    [InlineData(432, 5000, false)]
+    public void Collection_AfterALongPause_RunsInTheBackgroundUnlessMemoryRunsOut(long residentMiB, long pauseMs, bool isInBackground) =>
+        Assert.Equal(isInBackground, MemoryMonitor.MayCollectInBackground(new(384 << 20, TimeProvider.System), residentMiB << 20, pauseMs));
+
     [Fact]
     public void Shares_OfAnyTotalAndStore_AddUp()
     {

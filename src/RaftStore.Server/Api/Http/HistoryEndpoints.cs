@@ -28,17 +28,21 @@ internal sealed class HistoryEndpoints(KvService store, HistoryService history, 
     }
 
     /// <summary>Handles <c>GET /v1/revision</c>.</summary>
-    private ValueTask<Problem?> FindAsync(HttpContext context, ApiRequest request) => ReadAsync(
-        context, request, KeyQuery.Find.Check(request.Target), read => new(Respond(context, history.Find(read, AtMoment.Of(request.Target)), read.View!.Revision)));
+    private ValueTask<Problem?> FindAsync(HttpContext context, ApiRequest request) => ReadAsync(context, request, KeyQuery.Find.Check(request.Target),
+        read => new(Respond(context, history.Find(read, AtMoment.Of(request.Target)), read.View!.Revision)));
 
     /// <summary>Handles <c>GET /v1/changes</c>.</summary>
-    private ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request) => ReadAsync(context, request, KeyQuery.Log.Check(request.Target), async read =>
+    private ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request)
     {
         RequestTarget target = request.Target;
-        ChangeLogQuery query = new(
-            RangeOf(target), Since.Of(target), Until.Of(target), (int?)Limit.Of(target) ?? DefaultRevisions, (int?)Changes.Of(target) ?? DefaultChanges);
-        return Respond(context, await history.ListAsync(request.Call, read, query), read.View!.Revision);
-    });
+        return ReadAsync(context, request, KeyQuery.Log.Check(target), async read =>
+        {
+            ChangeLogQuery query = new(
+                RangeOf(target), Since.Of(target), Until.Of(target), (int?)Limit.Of(target) ?? DefaultRevisions, (int?)Changes.Of(target) ?? DefaultChanges,
+            MinDeletes.Of(target) ?? 0);
+            return Respond(context, await history.ListAsync(request.Call, read, query), read.View!.Revision);
+        });
+    }
 
     /// <summary>Handles <c>GET /v1/diff</c>.</summary>
     private ValueTask<Problem?> DiffAsync(HttpContext context, ApiRequest request)

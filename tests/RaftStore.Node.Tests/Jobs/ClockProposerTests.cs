@@ -1,0 +1,89 @@
+using RaftStore.Kv;
+using RaftStore.Kv.History;
+using RaftStore.Kv.Reads;
+using RaftStore.Node.Tests.Harness;
+using RaftStore.Raft;
+
+namespace RaftStore.Node.Tests.Jobs;
+
+/// <summary>Every write gets the time of its leader's clock.</summary>
+public sealed class ClockProposerTests
+{
+    private const long HourMs = 3_600_000;
+    private const long OffsetMs = 500_000 * HourMs;
+
+    private readonly Dictionary<NodeId, long> _errorsMs = [];
+
+    [Fact]
+    public void Write_FirstOfAClusterOrBetweenTwoTicks_HasItsExactTime()
+    {
+        TestCluster cluster = Start(1);
+        cluster.CreepUntil(() => cluster[1].Status.Role == RaftRole.Leader);
+
+        for (int i = 0; i < 5; i++, cluster.Elapse(3))
+        {
+            long startMs = cluster.NowMs;
+            long timeMs = WriteAndReadTime(cluster, cluster[1]);
+            Assert.InRange(timeMs - OffsetMs, startMs, cluster.NowMs);
+        }
+    }
+
+    [Fact]
+    public void Write_AfterAnOutage_HasTheNewLeadersTime()
+    {
+        TestCluster cluster = Start(3);
+        WriteAndReadTime(cluster, cluster.RunUntilLeader());
+        cluster.Nodes.ForEach(node => node.Kill());
+        cluster.Elapse((int)HourMs);
+        long restartMs = cluster.NowMs;
+        cluster.Nodes.ForEach(node => node.Start());
+
+        // The write already waits when a leader is elected, and that leader has not applied its log yet.
+        long timeMs = WriteAndReadTime(cluster, cluster[1]);
+
+        Assert.InRange(timeMs - OffsetMs, restartMs, cluster.NowMs);
+        Assert.False(cluster[1].Replica.View!.IsTimeInDoubt(2));
+    }
+
+    [Theory]
+    [InlineData(HourMs)]
+    [InlineData(-HourMs)]
+    public void Write_ClockWrongForAWhile_PutsOnlyThatWhileInDoubt(long errorMs)
+    {
+        TestCluster cluster = Start(3);
+        TestNode leader = cluster.RunUntilLeader();
+
+        foreach (long currentMs in (long[])[0, errorMs, 0])
+        {
+            _errorsMs[leader.Id] = currentMs;
+            long startMs = cluster.NowMs;
+            long timeMs = WriteAndReadTime(cluster, leader);
+            Assert.InRange(timeMs - OffsetMs - currentMs, startMs, cluster.NowMs);
+            cluster.Run(5000);
+        }
+
+        Assert.All(cluster.Nodes, node => Assert.Equal([3], Enumerable.Range(2, 3).Where(revision => node.Replica.View!.IsTimeInDoubt(revision))));
+    }
+
+    [Fact]
+    public void Write_BeforeTheUpgradeIsFinalized_HasNoTime()
+    {
+        TestCluster cluster = Start(3, RulesVersion.Oldest);
+
+        Assert.Equal(0, WriteAndReadTime(cluster, cluster.RunUntilLeader()));
+    }
+
+    private static long WriteAndReadTime(TestCluster cluster, TestNode node)
+    {
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, "k", "v")).Certainty);
+        using KvReader reader = node.Replica.OpenReader()!;
+        Assert.True(reader.TryGet("k"u8, reader.View.Revision, int.MaxValue, out _, out _, out Attribution attribution));
+        return attribution.TimeMs;
+    }
+
+    private TestCluster Start(int count, RulesVersion rules = RulesVersion.Latest) => new(count, options => options with
+    {
+        MaxRulesVersion = rules,
+        TimeOfDayOffsetMs = () => OffsetMs + _errorsMs.GetValueOrDefault(options.Raft.Id),
+    });
+}
