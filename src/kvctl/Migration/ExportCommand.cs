@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary><c>kvctl export [PREFIX]</c>: keys and values as lines of JSON, for <c>import</c>.</summary>
+/// <summary><c>kvctl export [PREFIX]</c>: keys and values as lines of JSON or as one nested document, for <c>import</c>.</summary>
 internal static class ExportCommand
 {
     private const long ProgressPeriodMs = 2000;
@@ -18,20 +18,37 @@ internal static class ExportCommand
             Arity = ArgumentArity.ZeroOrOne,
             DefaultValueFactory = _ => "",
         };
+        Option<string> format = FileFormat.CreateOption(
+            "ndjson: a JSON object per line, for any keys. json: one nested document such as appsettings.json, without the prefix.",
+            FileFormat.Ndjson, FileFormat.Json);
+        MomentOption at = SharedOptions.At("Export the keys");
         var command = new Command(
             "export",
-            "Writes keys and values to standard output, a JSON object a line, all as of one revision. kvctl import reads them, also into another cluster. "
-            + "Leases and old versions are left out; for a full backup, see snapshot save.\n\nExample: kvctl export config/ > config.ndjson")
-        { prefix };
+            "Writes keys and values to standard output, all as of one revision. kvctl import reads them, also into another cluster. "
+            + "Leases and old versions are left out; for a full backup, see snapshot save.\n\n"
+            + "Example: kvctl export config/web/ --format json > appsettings.json")
+        { prefix, format, at };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            KeyRange range = KeyRange.Prefix(session.PrefixBytes(session.Parsed.GetValue(prefix)!));
+            bool isNested = session.Parsed.GetValue(format) == FileFormat.Json;
+            byte[] common = session.PrefixBytes(session.Parsed.GetValue(prefix)!);
+            common = isNested ? FileFormat.AsFolder(session, common) : common;
+            NestedJsonWriter? document = isNested ? new(common.Length) : null;
+            ListOptions options = new() { Consistency = session.Consistency, Revision = await at.ResolveAsync(session, cancellationToken) };
             long keys = 0;
             long nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
-            IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(range, new ListOptions { Consistency = session.Consistency }, cancellationToken);
+            IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(KeyRange.Prefix(common), options, cancellationToken);
             await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
             {
-                session.Io.Output.Write(Encoding.UTF8.GetBytes(Json.Line(PairOutput.Of(item), KeysJson.Default.PairOutput)));
+                if (document is null)
+                {
+                    session.Io.Output.Write(Encoding.UTF8.GetBytes(Json.Line(PairOutput.Of(item), KeysJson.Default.PairOutput)));
+                }
+                else
+                {
+                    document.Add(item);
+                }
+
                 keys++;
                 if (Environment.TickCount64 >= nextProgressMs)
                 {
@@ -40,6 +57,7 @@ internal static class ExportCommand
                 }
             }
 
+            document?.WriteTo(session.Io.Output);
             session.Note($"exported {TextFormat.Count(keys, "key")}");
             return ExitCode.Ok;
         });

@@ -1,8 +1,18 @@
 using System.Text.Json.Serialization;
+using RaftStore.Kvctl.Keys;
 
 namespace RaftStore.Kvctl.Migration;
 
-internal sealed record ImportOutput(long Imported);
+/// <param name="Unchanged">Null if the file was not compared with the store.</param>
+/// <param name="Revision">The last revision that the import made; null if it wrote nothing.</param>
+internal sealed record ImportOutput(long Imported, long Deleted, long? Unchanged, bool Atomic, long? Revision)
+{
+    /// <summary>Only for a dry run.</summary>
+    public IEnumerable<ImportChangeOutput>? Changes { get; init; }
+}
+
+/// <summary>A side is null if the key does not exist there, as in <c>kvctl diff</c>.</summary>
+internal sealed record ImportChangeOutput(PairOutput? Before, PairOutput? After);
 
 internal sealed record EtcdImportOutput(long Keys, long Leases, long Changes, long Different, bool StillWritten);
 

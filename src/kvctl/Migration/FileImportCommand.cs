@@ -1,0 +1,145 @@
+using RaftStore.Client;
+using RaftStore.Kvctl.Keys;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Migration;
+
+/// <summary><c>kvctl import FILE</c>: checks the file, compares it with the store, and then shows or applies the changes.</summary>
+internal static class FileImportCommand
+{
+    private const int LeasedKeysShown = 10;
+
+    public static async Task<int> RunAsync(Session session, FileImportOptions options, CancellationToken cancellationToken)
+    {
+        if (options is { Prunes: true, Prefix: [] })
+        {
+            throw new UsageException("--prune needs a --prefix; without one it would delete every other key of the store");
+        }
+
+        await using Stream input = await SeekableInput.OpenAsync(options.Path, session.Io.Input, cancellationToken);
+        var file = ImportFile.Read(session, input, options, cancellationToken);
+        if (options.Prunes && file.Count == 0)
+        {
+            // This is what a pipe delivers if the program before it has failed.
+            throw new UsageException($"{options.What} has no keys, so --prune would delete the whole prefix. If you want that, use kvctl del --prefix");
+        }
+
+        // A plain import of ndjson skips the comparison. So it needs neither memory for the whole file nor permission to read.
+        ImportPlan plan = options is { Format: FileFormat.Ndjson, IsDryRun: false, Prunes: false } || file.Count == 0
+            ? new(file.Puts, file.Count, Deletes: 0, Unchanged: null) : await CompareAsync(session, file, options, cancellationToken);
+        if (options.IsDryRun)
+        {
+            Preview(session, plan);
+            return ExitCode.Ok;
+        }
+
+        if (options.Format == FileFormat.Ndjson && file.Count > 0)
+        {
+            await BumpIfEmptyAsync(session, cancellationToken);
+        }
+
+        ImportWriter writer = new(session, plan, file.Prefix);
+        if (!await writer.WriteAsync(cancellationToken))
+        {
+            return ExitCode.ConditionFailed;
+        }
+
+        session.Print(session.IsJson
+            ? Json.Line(new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, writer.Revision), MigrationJson.Default.ImportOutput)
+            : $"imported {Summarize(plan, "deleted")}{(plan.Unchanged is null || writer.Revision is null ? "" : $", revision {writer.Revision}")}\n");
+        return ExitCode.Ok;
+    }
+
+    /// <summary>Finds the changes that make the store match the file. If the file has a key twice, its last value counts.</summary>
+    private static async Task<ImportPlan> CompareAsync(Session session, ImportFile file, FileImportOptions options, CancellationToken cancellationToken)
+    {
+        Dictionary<ByteSequence, ImportChange> puts = [];
+        foreach (ImportChange put in file.Puts)
+        {
+            puts[put.Key] = put;
+        }
+
+        KeyRange range = options.Prunes ? KeyRange.Prefix(file.Prefix) : KeyRange.Between(puts.Keys.Min(), KeyRange.Only(puts.Keys.Max()).End);
+        List<ImportChange> deletes = [];
+        (long unchanged, long leased) = (0, 0);
+        await foreach (StoreEntry stored in session.Client.ListPagesAsync(range, options: null, cancellationToken).SelectMany(page => page.Entries))
+        {
+            StoreEntry? before = options.IsDryRun ? stored : null;
+            if (puts.Remove(stored.Key, out ImportChange? put))
+            {
+                if (stored.Value.Span.SequenceEqual(put.Value))
+                {
+                    unchanged++;
+                }
+                else
+                {
+                    puts[put.Key] = put with { Before = before };
+                }
+            }
+            else if (options.Prunes && stored.Lease == 0)
+            {
+                deletes.Add(new(stored.Key, Value: null) { Before = before });
+            }
+            else if (options.Prunes && ++leased <= LeasedKeysShown)
+            {
+                session.Note($"'{TerminalEscaper.Line(stored.Key.Span)}' has a lease, so it is not pruned");
+            }
+        }
+
+        if (leased > LeasedKeysShown)
+        {
+            session.Note($"in all, {leased} keys have a lease and are not pruned");
+        }
+
+        // The deletes come last, so an import that stops halfway has not removed a renamed key before writing its new name.
+        return new([.. puts.Values.OrderBy(put => put.Key), .. deletes], puts.Count, deletes.Count, unchanged);
+    }
+
+    private static void Preview(Session session, ImportPlan plan)
+    {
+        IEnumerable<ImportChange> changes = plan.Changes.OrderBy(change => change.Key);
+        if (session.IsJson)
+        {
+            ImportOutput output = new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, Revision: null)
+            {
+                Changes = changes.Select(change => new ImportChangeOutput(
+                    change.Before is { } before ? PairOutput.Of(before) : null, change.Value is { } value ? PairOutput.Of(new(change.Key, value)) : null)),
+            };
+            session.Print(Json.Line(output, MigrationJson.Default.ImportOutput));
+            return;
+        }
+
+        foreach (ImportChange change in changes)
+        {
+            DiffPrinter.Print(session.Io, change.Key.Span, change.Before?.Value.ToArray(), change.Value);
+        }
+
+        session.Note($"dry run: would import {Summarize(plan, "delete")}{(plan.IsAtomic ? "" : $". It would not be atomic: {ImportPlan.Limits}")}");
+    }
+
+    private static string Summarize(ImportPlan plan, string verb) =>
+        TextFormat.Count(plan.Puts, "key") + (plan.Deletes > 0 ? $", {verb} {plan.Deletes}" : "") + (plan.Unchanged > 0 ? $", {plan.Unchanged} unchanged" : "");
+
+    /// <summary>Raises the store's revision if the store is empty. An import into an empty store is treated as a migration. After a migration, clients may
+    /// still hold revision numbers from the old store. A non-empty store is left unchanged, because raising the revision would compact its history.</summary>
+    private static async Task BumpIfEmptyAsync(Session session, CancellationToken cancellationToken)
+    {
+        string reason = "the store has keys already";
+        try
+        {
+            ListOptions one = new() { PageSize = 1, KeysOnly = true };
+            if ((await session.Client.ListPageAsync(KeyRange.All, one, cancellationToken: cancellationToken)).Entries.Count == 0)
+            {
+                await session.Client.Maintenance.BumpRevisionAsync(aboveRevision: 0, cancellationToken);
+                return;
+            }
+        }
+        catch (RaftStoreException refused) when (refused.Status is 403 or 404)
+        {
+            reason = refused.Detail?.TrimEnd('.') ?? "the server cannot do it";
+        }
+
+        session.Note($"the revision is not raised ({reason}). Restart any clients that move here from another store");
+    }
+}

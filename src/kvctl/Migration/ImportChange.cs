@@ -1,0 +1,24 @@
+using RaftStore.Client;
+using RaftStore.Kv;
+
+namespace RaftStore.Kvctl.Migration;
+
+/// <summary>A put or a delete of an import.</summary>
+/// <param name="Value">The new value; null to delete the key.</param>
+internal sealed record ImportChange(ByteSequence Key, byte[]? Value)
+{
+    /// <summary>An upper bound on the JSON that surrounds one operation and its comparison in a transaction, in bytes.</summary>
+    private const int OverheadBytes = 128;
+
+    /// <summary>The entry that the change replaces. Only a dry run keeps it.</summary>
+    public StoreEntry? Before { get; init; }
+
+    /// <summary>The size in a transaction, in bytes. A delete has its key twice, because it has a comparison.</summary>
+    public long Bytes => OverheadBytes + Key.Length + (Value?.Length ?? Key.Length);
+
+    /// <summary>Why no cluster accepts this change, as the end of a sentence; null if the sizes are within the fixed limits.</summary>
+    public string? Fault => Key.IsEmpty ? "has an empty key"
+        : Key.Length > HardLimits.MaxKeyBytes ? $"has a key longer than {HardLimits.MaxKeyBytes >> 10} KiB"
+        : Value?.Length > HardLimits.MaxValueBytes ? $"has a value longer than {HardLimits.MaxValueBytes >> 20} MiB"
+        : null;
+}

@@ -1,0 +1,74 @@
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Migration;
+
+/// <summary>A file that has been checked from beginning to end.</summary>
+/// <param name="Puts">The file's keys under their full names, in the file's order. An ndjson file is read again by each enumeration.</param>
+/// <param name="Count">The number of <paramref name="Puts"/>.</param>
+/// <param name="Prefix">A prefix of all keys: the one that the user gave, or else the folder that the keys have in common.</param>
+internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, byte[] Prefix)
+{
+    private const long ProgressPeriodMs = 2000;
+
+    /// <param name="input">A seekable stream, which must stay open while <see cref="Puts"/> is used.</param>
+    /// <exception cref="UsageException">The file is malformed, or does not go with the prefix.</exception>
+    public static ImportFile Read(Session session, Stream input, FileImportOptions options, CancellationToken cancellationToken)
+    {
+        IEnumerable<ImportChange> puts = Parse(session, input, options, cancellationToken);
+        (long count, long inside, int longestKeyBytes) = (0, 0, 0);
+        (ReadOnlyMemory<byte> common, ByteSequence outside) = (default, default);
+        long nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
+        foreach (ByteSequence key in puts.Select(put => put.Key))
+        {
+            common = count++ == 0 ? key.Memory : common[..common.Span.CommonPrefixLength(key.Span)];
+            (inside, outside) = key.Span.StartsWith(options.Prefix) ? (inside + 1, outside) : (inside, key);
+            longestKeyBytes = Math.Max(longestKeyBytes, key.Length);
+            if (Environment.TickCount64 >= nextProgressMs)
+            {
+                session.Note($"checked {TextFormat.Count(count, "key")} so far");
+                nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
+            }
+        }
+
+        if (options.Prefix is [])
+        {
+            return new(puts, count, common[..(common.Span.LastIndexOf((byte)'/') + 1)].ToArray());
+        }
+
+        // An export in these formats has full keys. Importing it to the same prefix must not add the prefix a second time.
+        if (options.Format != FileFormat.Json && inside > 0)
+        {
+            return inside == count ? new(puts, count, options.Prefix) : throw new UsageException(
+                $"some keys of {options.What} begin with --prefix, but '{TerminalEscaper.Line(outside.Span)}' does not. "
+                + "Leave out --prefix, or export only the keys that you want");
+        }
+
+        byte[] folder = FileFormat.AsFolder(session, options.Prefix);
+        return folder.Length + longestKeyBytes > Kv.HardLimits.MaxKeyBytes
+            ? throw new UsageException($"with --prefix, a key of {options.What} is longer than {Kv.HardLimits.MaxKeyBytes >> 10} KiB")
+            : new(puts.Select(put => put with { Key = (byte[])[.. folder, .. put.Key.Span] }), count, folder);
+    }
+
+    private static IEnumerable<ImportChange> Parse(Session session, Stream input, FileImportOptions options, CancellationToken cancellationToken)
+    {
+        if (options.Format == FileFormat.Ndjson)
+        {
+            return NdjsonFormat.Read(input, options.What, cancellationToken);
+        }
+
+        using JsonFile file = new(input, options.What);
+        return options.Format == FileFormat.Consul ? ConsulFormat.Read(file, session.Note) : new NestedJsonReader(file).Read(session.Note);
+    }
+}
+
+/// <summary>The options of an import from a file.</summary>
+/// <param name="Path">The file, or <c>-</c> for standard input.</param>
+/// <param name="Format">One of the constants of <see cref="FileFormat"/>.</param>
+/// <param name="Prefix">The value of <c>--prefix</c>; empty for none.</param>
+internal sealed record FileImportOptions(string Path, string Format, byte[] Prefix, bool IsDryRun, bool Prunes)
+{
+    /// <summary>The file's name in error messages.</summary>
+    public string What => Path == "-" ? "standard input" : $"'{Path}'";
+}

@@ -1,0 +1,172 @@
+using System.Text;
+using System.Text.Json;
+using Microsoft.Extensions.Configuration;
+using RaftStore.Client;
+using RaftStore.Kvctl.Tests.Fakes;
+
+namespace RaftStore.Kvctl.Tests.Migration;
+
+/// <summary><c>kvctl import</c> and <c>export</c> against a real node.</summary>
+public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportStore>
+{
+    private const string AppSettings = "\uFEFF" + """
+        {
+          // A comment.
+          "Logging": { "LogLevel": { "Default": "Warning", "Microsoft.AspNetCore": "Error", }, },
+          "Logging:Console": { "Colors": false }, /* Another. */
+          "Logging": { "Enabled": true },
+          "Numbers": [0, -1, 1.50, 1e3, 0.25, 12345678901234567890, "007", "true", "NaN", -0, 1E+21, 1E-05],
+          "Servers": [{ "Url": "http://a/b", "Ports": [[1], [2, 3]] }, { "Name": "é \"\\\n\u001b 😀" }],
+          "Sparse": { "0": "a", "2": "c" },
+          "Empty": { "Text": "", "Array": [], "Object": {}, "Null": null },
+        }
+        """;
+
+    private readonly string _prefix = $"{Guid.NewGuid():N}/";
+
+    [Fact]
+    public async Task Import_AppSettings_GivesTheValuesOfMicrosoftsProvider()
+    {
+        Shell.Ran ran = await store.ImportAsync(AppSettings, "json", "--prefix", _prefix);
+
+        Assert.True(ran.Code == 0, ran.Error);
+        Assert.Contains("skipping 2 settings with null or {}", ran.Error, StringComparison.Ordinal);
+        RaftStoreClientOptions options = RaftStoreClientOptions.Parse(store.Cluster.ConnectionString);
+        options.Timeout = Eventually.Deadline;
+        using var stored = (ConfigurationRoot)await Task.Run(new ConfigurationBuilder().AddRaftStore(options, _prefix).Build);
+        IConfiguration file = new ConfigurationBuilder().AddJsonStream(new MemoryStream(Encoding.UTF8.GetBytes(AppSettings))).Build();
+        Assert.Equal(25, Values(file).Length);
+        Assert.Equal(Values(file), Values(stored));
+
+        static string[] Values(IConfiguration all) =>
+            [.. all.AsEnumerable().Where(pair => pair.Value is not null).Select(pair => $"{pair.Key}={pair.Value}").Order(StringComparer.Ordinal)];
+    }
+
+    [Fact]
+    public async Task Export_ThenImport_GivesTheSameKeys()
+    {
+        await store.ImportAsync(AppSettings, "json", "--prefix", _prefix + "a/");
+        await store.Client.PutAsync(_prefix + "a/" + string.Join('/', Enumerable.Repeat("deep", 64)), "1");
+
+        Shell.Ran exported = await store.RunAsync("export", _prefix + "a/", "--format", "json");
+        Shell.Ran imported = await store.ImportAsync(exported.Text, "json", "--prefix", _prefix + "b/");
+
+        Assert.StartsWith("imported 26 keys, revision ", imported.Text, StringComparison.Ordinal);
+        Assert.Equal(await store.ListAsync(_prefix + "a/"), await store.ListAsync(_prefix + "b/"));
+    }
+
+    [Fact]
+    public async Task Export_AtARevision_IsTheDocumentOfThatTime()
+    {
+        const string Document = """{"a":[0,1,2,3,4,5,6,7,8,9,10],"b":{"c":true,"d":"1.50","e":0.25}}""";
+        await store.ImportAsync(Document, "json", "--prefix", _prefix);
+        long revision = await store.RevisionAsync();
+        await store.Client.PutAsync(_prefix + "later", "1");
+
+        Shell.Ran ran = await store.RunAsync("export", _prefix.TrimEnd('/'), "--format", "json", "--at", $"{revision}");
+
+        Assert.Equal(Document, string.Concat(ran.Text.Where(character => !char.IsWhiteSpace(character))));
+    }
+
+    [Theory]
+    [InlineData("a", "a/b", "a' has a value, and is also the parent of")]
+    [InlineData("a", "b//c", "b//c' has an empty name")]
+    [InlineData("a", "b/", "b/' has an empty name")]
+    [InlineData("a/b", "a:B", "a:B' names the same setting as")]
+    [InlineData("a", "binary", "binary' or its value is not UTF-8 text")]
+    public async Task Export_KeysThatAreNoDocument_WritesNothingAndNamesTheKey(string first, string second, string message)
+    {
+        await store.Client.Txn().Put(_prefix + first, "1").Put(_prefix + second, new[] { second == "binary" ? byte.MaxValue : (byte)'2' }).CommitAsync();
+
+        Shell.Ran ran = await store.RunAsync("export", _prefix, "--format", "json");
+
+        Assert.Equal((2, ""), (ran.Code, ran.Text));
+        Assert.Contains(_prefix + message, ran.Error, StringComparison.Ordinal);
+        Assert.Contains("Use --format ndjson", ran.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Import_Prune_IsOneRevisionThatLeavesLeasedAndUnchangedKeys()
+    {
+        await store.Client.Txn().Put(_prefix + "web/same", "1").Put(_prefix + "web/changed", "1").Put(_prefix + "web/gone", "1")
+            .Put(_prefix + "web/leased", "1", TimeSpan.FromHours(1)).Put(_prefix + "webhook", "1").CommitAsync();
+        long before = await store.RevisionAsync();
+        const string Document = """{"same":1,"changed":2,"new":3}""";
+
+        Shell.Ran ran = await store.ImportAsync(Document, "json", "--prefix", _prefix + "web", "--prune");
+        Shell.Ran again = await store.ImportAsync(Document, "json", "--prefix", _prefix + "web", "--prune");
+
+        Assert.Equal((0, $"imported 2 keys, deleted 1, 1 unchanged, revision {before + 1}\n"), (ran.Code, ran.Text));
+        Assert.Contains($"'{_prefix}web/leased' has a lease, so it is not pruned", ran.Error, StringComparison.Ordinal);
+        Assert.Equal(["web/changed=2", "web/leased=1", "web/new=3", "web/same=1", "webhook=1"], await store.ListAsync(_prefix));
+        Assert.Equal(("imported 0 keys, 3 unchanged\n", before + 1), (again.Text, await store.RevisionAsync()));
+    }
+
+    [Fact]
+    public async Task Import_DryRun_ShowsTheDiffAndWritesNothing()
+    {
+        await store.ImportAsync("""{"a":"old","b":"gone","same":1}""", "json", "--prefix", _prefix);
+        long before = await store.RevisionAsync();
+        const string Document = """{"a":"new","c":"added","same":1}""";
+
+        Shell.Ran text = await store.ImportAsync(Document, "json", "--prefix", _prefix, "--prune", "--dry-run");
+        Shell.Ran json = await store.ImportAsync(Document, "json", "--prefix", _prefix, "--dry-run", "-o", "json");
+
+        Assert.Equal(["-old", "+new", "-gone", "+added"], text.Text.Split('\n').Where(line => line is ['-' or '+', not ('-' or '+'), ..]));
+        Assert.Contains("would import 2 keys, delete 1, 1 unchanged", text.Error, StringComparison.Ordinal);
+        Assert.Equal(
+            """{"imported":2,"deleted":0,"unchanged":1,"atomic":true,"changes":[{"before":{"key":"a","value":"old","encoding":"utf8"},"after":"""
+            + """{"key":"a","value":"new","encoding":"utf8"}},{"after":{"key":"c","value":"added","encoding":"utf8"}}]}""",
+            json.Text.Replace(_prefix, "", StringComparison.Ordinal).TrimEnd());
+        Assert.Equal(before, await store.RevisionAsync());
+    }
+
+    [Theory]
+    [InlineData(127, 1, true)]
+    [InlineData(128, 1, false)]
+    [InlineData(127, 32_800, true)]
+    [InlineData(3, 1_400_000, false)]
+    public async Task Import_AroundTheLimitsOfATransaction_IsAtomicOrSaysHowToUndoIt(int keys, int valueBytes, bool isAtomic)
+    {
+        long before = (await store.Client.PutAsync(_prefix + "pruned", "1")).Revision;
+        string document = JsonSerializer.Serialize(Enumerable.Range(0, keys).ToDictionary(key => $"k{key}", _ => new string('v', valueBytes)));
+
+        Shell.Ran ran = await store.ImportAsync(document, "json", "--prefix", _prefix, "--prune", "-o", "json");
+
+        Assert.True(ran.Code == 0, ran.Error);
+        Assert.Equal(isAtomic, JsonElement.Parse(ran.Text).GetProperty("atomic").GetBoolean());
+        Assert.Equal(keys, (await store.ListAsync(_prefix)).Length);
+        Assert.Equal(isAtomic, await store.RevisionAsync() == before + 1);
+        Assert.Equal(!isAtomic, ran.Error.Contains("not atomic", StringComparison.Ordinal));
+        if (!isAtomic)
+        {
+            Assert.Contains($"kvctl revert {_prefix} --to {before}\n", ran.Error, StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
+    public async Task Import_ConsulExport_KeepsEveryKeyAndWarnsOfFlags()
+    {
+        Shell.Ran ran = await store.ImportAsync(
+            """
+            [{"key":"app/","flags":0,"value":""},{"key":"app/a","flags":18446744073709551615,"value":"MQ=="},{"key":"b","flags":0,"value":null}]
+            """,
+            "consul", "--prefix", _prefix);
+
+        Assert.Equal(["app/=", "app/a=1", "b="], await store.ListAsync(_prefix));
+        Assert.Contains("the flags of 1 key are lost", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("'app/a', with flags 18446744073709551615", ran.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Import_NdjsonExportOfThePrefix_KeepsItsNames()
+    {
+        await store.Client.Txn().Put(_prefix + "a", "1").Put(_prefix + "b", "1").CommitAsync();
+        Shell.Ran exported = await store.RunAsync("export", _prefix);
+        await store.Client.Txn().Put(_prefix + "a", "2").Put(_prefix + "c", "2").CommitAsync();
+
+        await store.ImportAsync(exported.Text, "ndjson", "--prefix", _prefix, "--prune");
+
+        Assert.Equal(["a=1", "b=1"], await store.ListAsync(_prefix));
+    }
+}

@@ -1,0 +1,104 @@
+using System.Text;
+using RaftStore.Kvctl.Migration;
+using RaftStore.Kvctl.Tests.Fakes;
+
+namespace RaftStore.Kvctl.Tests.Migration;
+
+/// <summary>What <c>kvctl import</c> refuses, and how it stops.</summary>
+public sealed class ImportInputTests
+{
+    private const string Line = """{"key":"a/1","value":"1","encoding":"utf8"}""" + "\n";
+
+    [Theory]
+    [InlineData("json", "{\n  \"a\": 1\n  \"b\": 2}", "line 3, column 3 of standard input is not valid JSON")]
+    [InlineData("json", "", "line 1, column 1 of standard input is not valid JSON")]
+    [InlineData("json", " []", "line 1, column 2 of standard input is not a JSON object")]
+    [InlineData("json", "{\"a\":{\"b\":1},\n\"A:B\":2}", "line 2, column 7 of standard input sets 'A:B' a second time")]
+    [InlineData("json", "{\"text/html\":1}", "column 14 of standard input has the name 'text/html'")]
+    [InlineData("json", "{\"\":1}", "column 5 of standard input has the name ''")]
+    [InlineData("json", "{\"a\":1,\n\"b\":\"\u00ff\"}", "line 2, column 5 of standard input has a name or a string that is not UTF-8")]
+    [InlineData("json", "{\"\u00ff\":1}", "is not UTF-8")]
+    [InlineData("json", "{\"a\":\"\\ud800\"}", "is not UTF-8")]
+    [InlineData("consul", "{}", "is not an array")]
+    [InlineData("consul", "[{\"key\":\"a\",\"value\":\"\"},\n{\"key\":\"b\",\"value\":\"!\"}]", "line 2, column 1 of standard input is not an object with")]
+    [InlineData("consul", "[{\"key\":\"\",\"value\":\"\"}]", "has an empty key")]
+    [InlineData("consul", "[1]", "line 1, column 2")]
+    [InlineData("ndjson", Line + Line + Line + "{", "line 4 of standard input is not a JSON object")]
+    [InlineData("ndjson", Line + "{\"key\":\"\u00ff\",\"value\":\"\",\"encoding\":\"utf8\"}", "line 2 of standard input is not UTF-8")]
+    [InlineData("ndjson", Line + "{\"key\":\"\",\"value\":\"\"}", "line 2 of standard input has an empty key")]
+    public Task Import_MalformedFile_NamesThePositionAndSendsNothing(string format, string latin1, string message) =>
+        AssertRefusedAsync(latin1, ["-", "--format", format], message);
+
+    [Theory]
+    [InlineData(Line, "- --prune", "--prune needs a --prefix")]
+    [InlineData("", "- --prune --prefix a/", "has no keys, so --prune would delete the whole prefix")]
+    [InlineData("{}", "- --prune --prefix a/ --format json", "has no keys")]
+    [InlineData(Line + "{\"key\":\"Yg==\",\"value\":\"\"}", "- --prefix a/", "begin with --prefix, but 'b' does not")]
+    [InlineData(Line, "- --delete", "--delete works only with --from-etcd")]
+    [InlineData(Line, "- --format yaml", "yaml")]
+    [InlineData("", "--from-etcd http://127.0.0.1:1 --dry-run", "--dry-run works only with a FILE")]
+    public Task Import_DangerousOptions_SendsNothing(string file, string args, string message) => AssertRefusedAsync(file, args.Split(' '), message);
+
+    [Fact]
+    public async Task Import_KeyGetsALeaseAfterTheComparison_ExitsWith3()
+    {
+        using var server = new ScriptedServer(request => request.Method == "GET"
+            ? Reply.Lines("""{"key":"YS9i","value":"","createRevision":2,"modRevision":2,"version":1}""")
+            : Reply.Json(200, """{"succeeded":false,"revision":10,"responses":[]}"""));
+
+        Shell.Ran ran = await ImportAsync(server, """{"c":1}"""u8.ToArray(), "-", "--format", "json", "--prefix", "a/", "--prune");
+
+        Assert.Equal((3, ""), (ran.Code, ran.Text));
+        Assert.Contains("""{"key":"YS9i","target":"lease","op":"=","value":"0"}""", server.Requests[^1].BodyText, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Import_SecondBatchIsRefused_SaysHowFarItCameAndHowToUndoIt()
+    {
+        using var server = new ScriptedServer((request, before) => request.Method == "GET" ? Reply.Problem(403, "permission-denied", null)
+            : before == 1 ? Reply.Json(200, """{"revision":8,"version":1}""") : Reply.Problem(413, "value-too-large", "not-applied"));
+
+        Shell.Ran ran = await ImportAsync(server, Encoding.UTF8.GetBytes(Line + Line), "-");
+
+        Assert.Equal(2, ran.Code);
+        Assert.Contains("kvctl revert a/ --to 7", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("stopped after 1 of 2 changes", ran.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void JsonFile_Utf16_IsRead()
+    {
+        using JsonFile file = new(new MemoryStream(Encoding.Unicode.GetBytes("\uFEFF[\"é\"]")), "the file");
+
+        Assert.Equal("é", file.Root[0].GetString());
+    }
+
+    [Theory]
+    [InlineData(100_000, false)]
+    [InlineData(99_999, true)]
+    public async Task SeekableInput_Pipe_GoesToAFileAboveTheLimit(int maxMemoryBytes, bool isFile)
+    {
+        byte[] bytes = new byte[100_000];
+        new Random(1).NextBytes(bytes);
+
+        await using Stream copy = await SeekableInput.CopyAsync(new MemoryStream(bytes), maxMemoryBytes, CancellationToken.None);
+
+        MemoryStream read = new();
+        await copy.CopyToAsync(read);
+        Assert.Equal(bytes, read.ToArray());
+        Assert.Equal(isFile, copy is FileStream file && !File.Exists(file.Name));
+    }
+
+    private static async Task AssertRefusedAsync(string latin1, string[] args, string message)
+    {
+        using var server = new ScriptedServer(_ => Reply.Problem(400, "invalid-request", "not-applied"));
+
+        Shell.Ran ran = await ImportAsync(server, Encoding.Latin1.GetBytes(latin1), args);
+
+        Assert.Contains(message, ran.Error, StringComparison.Ordinal);
+        Assert.Equal((2, 0), (ran.Code, server.Requests.Count));
+    }
+
+    private static Task<Shell.Ran> ImportAsync(ScriptedServer server, byte[] input, params string[] args) =>
+        Shell.RunAsync(["import", .. args, "--endpoints", server.Endpoint.ToString(), "--timeout", "80s"], input, isTerminal: false, _ => null);
+}
