@@ -70,7 +70,8 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     {
         QuotaUsageDelta growth = QuotaUsageDelta.Of(bytesBefore, bytesAfter);
         _growthBytes += growth.Bytes + (growth.Keys * KvLimits.VersionOverheadBytes);
-        (Puts, Deletes, _putBytes) = bytesAfter > 0 ? (Puts + 1, Deletes, _putBytes + bytesAfter + KvLimits.VersionOverheadBytes) : (Puts, Deletes + 1, _putBytes);
+        _putBytes += bytesAfter > 0 ? bytesAfter + KvLimits.VersionOverheadBytes : 0;
+        (Puts, Deletes) = bytesAfter > 0 ? (Puts + 1, Deletes) : (Puts, Deletes + 1);
         for (QuotaTable.QuotaUsageMeter? meter = _state.Quotas.Innermost(key); meter is not null; meter = meter.Outer)
         {
             _usage[meter] = _usage.GetValueOrDefault(meter) + growth;

@@ -27,7 +27,8 @@ internal sealed class DiffScan(VersionStore store, KeyRange range, long older, l
         : newer.IsTombstone || old.StoredBytes != newer.StoredBytes || old.AsSpan().CompareValueTo(newer.Value) != 0;
 
     /// <summary>True if the key has a lease at either revision.</summary>
-    internal static bool HasLease(KeyVersion? older, KeyVersion newer) => older is { Stamp.Lease: not 0 } || newer is { IsTombstone: false, Stamp.Lease: not 0 };
+    internal static bool HasLease(KeyVersion? older, KeyVersion newer) =>
+        older is { Stamp.Lease: not 0 } || newer is { IsTombstone: false, Stamp.Lease: not 0 };
 
     /// <summary>Passes the next few written keys to a visitor, under the read lock.</summary>
     /// <param name="maxKeys">Maximum number of keys to examine, including those that were not written.</param>

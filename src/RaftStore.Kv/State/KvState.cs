@@ -345,7 +345,8 @@ internal sealed class KvState
 
     private KeyVersion Write(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long createRevision, long number, long lease)
     {
-        KeyVersion version = Versions.Append(was, key, value, new VersionMetadata(createRevision, Revision, number, lease, ClusterTimeMs, _changes, Attribution));
+        VersionMetadata stamp = new(createRevision, Revision, number, lease, ClusterTimeMs, _changes, Attribution);
+        KeyVersion version = Versions.Append(was, key, value, stamp);
         int replacedBytes = was.Live?.StoredBytes ?? 0;
         _totals.Add(version.AsSpan(), replacedBytes);
         if (Quotas.Count > 0)
