@@ -22,9 +22,10 @@ public sealed record ChangeLogResponse(long Since, IReadOnlyList<RevisionChanges
 /// <param name="Changes">The first of these changes, in the order in which they were made.</param>
 /// <param name="Time">The time on the leader's clock; absent if the revision is older than rules version 7.</param>
 /// <param name="TimeInDoubt">True if that clock disagrees with a later one by more than a second.</param>
+/// <param name="CommonPrefix">The longest prefix that all counted keys share, base64 in JSON; absent if <paramref name="Changes"/> lists them all.</param>
 public sealed record RevisionChanges(
-    long Revision, string Author, string AuthorKind, long Puts, long Deletes, IReadOnlyList<KeyChange> Changes, DateTimeOffset? Time = null,
-    bool TimeInDoubt = false);
+    long Revision, string Author, string AuthorKind, long Puts, long Deletes, IReadOnlyList<ChangedKey> Changes, DateTimeOffset? Time = null,
+    bool TimeInDoubt = false, byte[]? CommonPrefix = null);
 
 /// <summary>One change of one key, without its value.</summary>
 /// <param name="Type">One of <c>put</c>, <c>delete</c> or <c>expire</c>.</param>
@@ -32,7 +33,7 @@ public sealed record RevisionChanges(
 /// <param name="Version">The key's version after the change: 1 if the put created the key, and 0 after a deletion.</param>
 /// <param name="ValueBytes">The length of the new value.</param>
 /// <param name="Lease">The id of the key's lease, or of the lease that expired; a string in JSON, and 0 for none.</param>
-public sealed record KeyChange(
+public sealed record ChangedKey(
     string Type,
     byte[] Key,
     long Version,

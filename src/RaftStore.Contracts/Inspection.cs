@@ -10,6 +10,7 @@ namespace RaftStore.Contracts;
 public sealed record PrefixEntry(byte[] Key, bool IsPrefix, long Keys, long? Bytes = null);
 
 /// <summary>The response to <c>GET /v1/prefixes</c>: the keys and prefixes one level below a prefix, in byte order.</summary>
+/// <param name="Revision">The revision that the page shows.</param>
 /// <param name="Keys">The number of keys with the requested prefix, on all levels.</param>
 /// <param name="Cursor">The value to pass as <c>cursor</c> to get the next page; absent on the last page.</param>
 public sealed record PrefixPage(long Revision, long Keys, IReadOnlyList<PrefixEntry> Entries, string? Cursor = null);
@@ -67,7 +68,14 @@ public sealed record LockQueueInfo(string Name, string Api, long Token, LockClai
 /// <param name="Owner">The owner name from the request; may be empty. For an etcd client, the owner is the value stored in the client's lock key.</param>
 /// <param name="Lease">The id of the holder's or waiter's lease, a string in JSON.</param>
 /// <param name="Remaining">The time until the lease expires, as a duration.</param>
+/// <param name="Account">The user or token that created the lease, named like <see cref="RevisionChanges.Author"/>.</param>
+/// <param name="AccountKind">See <see cref="RevisionChanges.AuthorKind"/>.</param>
+/// <param name="Since">When the holder got the lock, or the waiter began to wait; absent if that is unknown. For an etcd client, this is when it last wrote
+/// its lock key.</param>
 public sealed record LockClaimInfo(
     string Owner,
     [property: JsonNumberHandling(JsonNumberHandling.AllowReadingFromString | JsonNumberHandling.WriteAsString)] long Lease,
-    string? Remaining = null);
+    string? Remaining = null,
+    string? Account = null,
+    string? AccountKind = null,
+    DateTimeOffset? Since = null);

@@ -10,7 +10,11 @@ public readonly record struct LoggedChange(byte[] Key, long Version, int ValueBy
 
 /// <summary>What one revision changed in a range.</summary>
 /// <param name="Changes">The first few changes, in the order in which they were made.</param>
-public sealed record LoggedRevision(long Revision, Attribution Attribution, long Puts, long Deletes, IReadOnlyList<LoggedChange> Changes);
+public sealed record LoggedRevision(long Revision, Attribution Attribution, long Puts, long Deletes, IReadOnlyList<LoggedChange> Changes)
+{
+    /// <summary>The longest prefix that all counted keys share; null if <see cref="Changes"/> lists them all.</summary>
+    public byte[]? CommonPrefix { get; init; }
+}
 
 /// <summary>Reads one page of the revisions that changed a range, newest first, in steps. The page shows only the keys that the reader may read. Its cost does
 /// not depend on the length of the history. Not thread-safe.</summary>
@@ -40,6 +44,9 @@ public sealed class ChangeLogPage
     private VersionMetadata? _current;
     private (long Puts, long Deletes) _counts;
 
+    // The common prefix of the current revision's keys, as the first bytes of one of them.
+    private (long Position, int Length) _shared;
+
     /// <summary>Begins a page.</summary>
     /// <param name="since">Only later revisions are listed. It must be readable.</param>
     /// <param name="until">The newest revision to list; at most the reader's.</param>
@@ -54,6 +61,9 @@ public sealed class ChangeLogPage
         _start = reader.Store.FindEventAfter(_since);
         _position = _end = reader.Store.FindEventAfter(ChangeId.EndOf(until));
     }
+
+    /// <summary>Leaves out the revisions that deleted fewer keys than this.</summary>
+    public long MinDeletes { get; init; }
 
     /// <summary>The revisions found so far, newest first.</summary>
     public IReadOnlyList<LoggedRevision> Revisions => _revisions;
@@ -84,6 +94,7 @@ public sealed class ChangeLogPage
 
             if (_keys.Contains(next.Key))
             {
+                _shared = (_position - 1, _counts == default ? next.Key.Length : next.Key.CommonPrefixLength(SharedPrefix(store)));
                 _counts = next.IsTombstone ? (_counts.Puts, _counts.Deletes + 1) : (_counts.Puts + 1, _counts.Deletes);
                 _listed.Enqueue(_position - 1);
             }
@@ -96,6 +107,8 @@ public sealed class ChangeLogPage
 
         return true;
     }
+
+    private ReadOnlySpan<byte> SharedPrefix(VersionStore store) => store.EventAt(_shared.Position).Key[.._shared.Length];
 
     private bool TryBeginRevision(KeyVersion change)
     {
@@ -111,7 +124,7 @@ public sealed class ChangeLogPage
 
     private void EndRevision(VersionStore store)
     {
-        if (_current is { } revision && _counts != default)
+        if (_current is { } revision && _counts != default && _counts.Deletes >= MinDeletes)
         {
             List<LoggedChange> changes = [];
             long startBytes = _bytes;
@@ -122,8 +135,9 @@ public sealed class ChangeLogPage
                 _bytes += item.Key.Length + OverheadBytes;
             }
 
-            _revisions.Add(new LoggedRevision(revision.ModRevision, revision.Attribution, _counts.Puts, _counts.Deletes, changes));
-            _bytes += OverheadBytes;
+            byte[]? prefix = changes.Count < _counts.Puts + _counts.Deletes ? SharedPrefix(store).ToArray() : null;
+            _revisions.Add(new LoggedRevision(revision.ModRevision, revision.Attribution, _counts.Puts, _counts.Deletes, changes) { CommonPrefix = prefix });
+            _bytes += OverheadBytes + (prefix?.Length ?? 0);
         }
 
         (_current, _counts) = (null, default);

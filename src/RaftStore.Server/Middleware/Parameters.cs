@@ -57,6 +57,9 @@ internal static class Parameters
     public static readonly Parameter<long?> Changes =
         Number("changes", "The maximum number of changes to list for each revision.", $"must be a whole number from 0 to {MaxLimit}.", max: MaxLimit);
 
+    public static readonly Parameter<long?> MinDeletes =
+        Number("min_deletes", "Lists only the revisions that deleted at least this many keys.", "must be a whole number.");
+
     // Writes.
     public static readonly Parameter<bool?> Previous = Flag("prev", "Also returns the previous item.");
     public static readonly Parameter<bool?> Explain = Flag("explain", "Also reports which comparison failed.");

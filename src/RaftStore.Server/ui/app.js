@@ -4,6 +4,7 @@ import { link, useAction, useRoute, useTask } from './lib/hooks.js';
 import { describeCluster } from './lib/model.js';
 import { Monitor } from './lib/monitor.js';
 import { Backups } from './views/backups.js';
+import { Changes } from './views/changes.js';
 import { Badge, Empty, Failure } from './views/components.js';
 import { Keys } from './views/keys.js';
 import { Locks } from './views/locks.js';
@@ -14,6 +15,7 @@ const PAGES = [
   { path: '', title: 'Cluster', View: Overview, asksMembers: true },
   { path: 'load', title: 'Load', View: Load, asksMembers: true },
   { path: 'keys', title: 'Keys', View: Keys, readsStore: true },
+  { path: 'changes', title: 'Changes', View: Changes, readsStore: true },
   { path: 'locks', title: 'Locks', more: ' and leases', View: Locks, readsStore: true },
   { path: 'backups', title: 'Backups', more: ' and alarms', View: Backups },
 ];

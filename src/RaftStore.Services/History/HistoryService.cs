@@ -13,7 +13,8 @@ namespace RaftStore.Services.History;
 /// <param name="Until">The newest revision to list; null for now.</param>
 /// <param name="MaxRevisions">The most revisions on the page.</param>
 /// <param name="MaxChanges">The most changes to list for each revision.</param>
-internal sealed record ChangeLogQuery(KeyRange Range, Moment? Since, Moment? Until, int MaxRevisions, int MaxChanges);
+/// <param name="MinDeletes">Only revisions that deleted at least this many keys are listed.</param>
+internal sealed record ChangeLogQuery(KeyRange Range, Moment? Since, Moment? Until, int MaxRevisions, int MaxChanges, long MinDeletes);
 
 /// <summary>A request for one page of a diff.</summary>
 /// <param name="To">Null for now.</param>
@@ -42,7 +43,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             return (null, problem);
         }
 
-        ChangeLogPage page = new(read.Reader!, query.Range, since, until, query.MaxRevisions, query.MaxChanges);
+        ChangeLogPage page = new(read.Reader!, query.Range, since, until, query.MaxRevisions, query.MaxChanges) { MinDeletes = query.MinDeletes };
         await RunAsync(call, page.Step);
         return (new ChangeLogResponse(since, [.. page.Revisions.Select(revision => Describe(revision, view))], page.Next), null);
     }
@@ -129,10 +130,10 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     private static RevisionChanges Describe(LoggedRevision logged, KvView view)
     {
         Author author = view.AuthorOf(logged.Attribution);
-        IEnumerable<KeyChange> changes = logged.Changes.Select(change =>
-            new KeyChange(change.Version > 0 ? "put" : change.Lease == 0 ? "delete" : "expire", change.Key, change.Version, change.ValueBytes, change.Lease));
+        IEnumerable<ChangedKey> changes = logged.Changes.Select(change =>
+            new ChangedKey(change.Version > 0 ? "put" : change.Lease == 0 ? "delete" : "expire", change.Key, change.Version, change.ValueBytes, change.Lease));
         return new RevisionChanges(logged.Revision, author.Name, NameOf(author.Kind), logged.Puts, logged.Deletes, [.. changes],
-            TimeOf(logged.Attribution.TimeMs), view.IsTimeInDoubt(logged.Revision));
+            TimeOf(logged.Attribution.TimeMs), view.IsTimeInDoubt(logged.Revision), logged.CommonPrefix);
     }
 
     private async ValueTask<(RevertPreview? Preview, Problem? Problem)> ScanAsync(ServiceCallContext call, ReadOnlyMemory<byte> prefix, Moment to)

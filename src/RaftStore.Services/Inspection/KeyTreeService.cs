@@ -32,16 +32,18 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
     private readonly AsyncExclusiveLock _scanning = new();
     private volatile CachedPrefixUsage[] _cache = [];
 
-    /// <summary>Lists one level below a prefix. Listing one entry takes O(log n) time, regardless of the number of keys below the entry.</summary>
+    /// <summary>Lists one level below a prefix. Listing one entry takes O(log n) time at the latest revision, regardless of the number of keys below the
+    /// entry. At an earlier revision, it may scan these keys.</summary>
+    /// <param name="revision">A readable revision above 0.</param>
     /// <param name="from">The first key to consider; empty for the first page.</param>
     /// <param name="next">The value of <paramref name="from"/> for the next page; null on the last page.</param>
-    public static List<PrefixNode> List(KvReader reader, byte[] prefix, byte[] from, int limit, out byte[]? next)
+    public static List<PrefixNode> List(KvReader reader, long revision, byte[] prefix, byte[] from, int limit, out byte[]? next)
     {
         KeyRange all = KeyRange.Prefix(prefix);
         List<PrefixNode> entries = [];
         int bytes = 0;
         ReadOnlyMemory<byte>? start = from.AsSpan().SequenceCompareTo(prefix) > 0 ? from : prefix;
-        while (start is not null && First(reader, all with { Start = start.Value }) is { } first)
+        while (start is not null && First(reader, new RangeQuery(all with { Start = start.Value }) { Revision = revision }) is { } first)
         {
             (int length, bool isPrefix) = LevelOf(first.Key, prefix.Length);
             byte[] name = first.Key[..length];
@@ -52,13 +54,16 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
             }
 
             KeyRange below = isPrefix ? KeyRange.Prefix(name) : KeyRange.Only(name);
-            entries.Add(isPrefix ? new PrefixNode(name, IsPrefix: true, reader.Read(new RangeQuery(below)).Count(), Bytes: null) : first);
+            entries.Add(isPrefix ? new PrefixNode(name, IsPrefix: true, Count(reader, revision, below), Bytes: null) : first);
             (start, bytes) = (below.End, bytes + length);
         }
 
         next = null;
         return entries;
     }
+
+    /// <summary>Counts the keys of a range at a readable revision above 0.</summary>
+    public static long Count(KvReader reader, long revision, KeyRange range) => reader.Read(new RangeQuery(range) { Revision = revision }).Count();
 
     /// <summary>Measures a prefix exactly, or returns a cached result. Scans run one at a time, and release the store's lock every 256 keys.</summary>
     public async Task<PrefixUsage> MeasureAsync(KvReader reader, byte[] prefix, CancellationToken cancellationToken)
@@ -93,10 +98,11 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
     private async Task<PrefixUsage> ScanAsync(KvReader reader, KeyRange range, CancellationToken cancellationToken)
     {
         // Skip the levels that all keys share, such as Kubernetes' "/registry/".
-        ReadOnlySpan<byte> first = First(reader, range)?.Key;
-        int shared = first[..first.CommonPrefixLength(First(reader, range, isReverse: true)?.Key)].LastIndexOf((byte)'/') + 1;
+        RangeQuery all = new(range);
+        ReadOnlySpan<byte> first = First(reader, all)?.Key;
+        int shared = first[..first.CommonPrefixLength(First(reader, all with { IsDescending = true })?.Key)].LastIndexOf((byte)'/') + 1;
         LargestPrefixTracker parts = new(Math.Max(shared, range.Start.Length));
-        RangeCursor cursor = reader.Read(new RangeQuery(range));
+        RangeCursor cursor = reader.Read(all);
         int left = KeysPerSlice;
         while (!cursor.Visit((in KvItemSpan item) => left-- > 0 && parts.Add(item)))
         {
@@ -107,10 +113,10 @@ internal sealed class KeyTreeService(TimeProvider time) : IDisposable
         return parts.Finish(reader.View.Revision);
     }
 
-    private static PrefixNode? First(KvReader reader, KeyRange range, bool isReverse = false)
+    private static PrefixNode? First(KvReader reader, RangeQuery query)
     {
         PrefixNode? first = null;
-        reader.Read(new RangeQuery(range) { IsDescending = isReverse }).Visit((in KvItemSpan item) =>
+        reader.Read(query).Visit((in KvItemSpan item) =>
         {
             first = new PrefixNode(item.Key.ToArray(), IsPrefix: false, Keys: 1, item.Length);
             return false;

@@ -1,3 +1,5 @@
+using System.Text;
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Microsoft.Playwright;
 using static Microsoft.Playwright.Assertions;
@@ -18,12 +20,13 @@ public sealed class BrowserTests
         await cluster.PutAsync(leader, "config/web", """{"replicas": 3, "image": "web:1"}""");
         await cluster.PutAsync(leader, "config/web", """{"replicas": 5, "image": "web:1"}""");
         await cluster.PutAsync(leader, "images/logo", new string('x', 500_000));
-        await SendAsync(leader, "POST /v1/locks/backup", """{"ttl":"10m","owner":"host-7"}""");
+        await SendAsync(leader, "POST /v1/locks/backup", """{"ttl":"10m","owner":"host-7:4711:5f3a9c1e0b7d2468"}""");
         _ = followers[0].Http.SendJsonAsync(HttpMethod.Post, "/v1/locks/backup", """{"ttl":"10m","wait":"10m","owner":"host-8"}""");
         await using Browser browser = await Browser.OpenAsync(followers[0]);
 
         await browser.FollowAsync("Locks and leases");
-        await Expect(browser.Card("Locks").Locator("tbody tr")).ToContainTextAsync(new Regex("backup.*host-7.*host-8"));
+        await Expect(browser.Card("Locks").Locator("tbody tr"))
+            .ToContainTextAsync(new Regex(@"backup.*host-7 \(process 4711\)anonymous.*\d:\d\d .* ago.*host-8"));
         await browser.Card("Locks").GetByRole(AriaRole.Link).ClickAsync();
         await Expect(browser.Page.GetByText("This lease has no keys.")).ToBeVisibleAsync();
         await browser.CheckLooksAsync("locks");
@@ -199,6 +202,134 @@ public sealed class BrowserTests
     }
 
     [Fact]
+    public async Task Changes_PrefixDeletedAmongOtherWrites_IsFoundAndReverted()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        await SendAsync(node, "PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
+        await SendAsync(node, "PUT /v1/auth/users/ada", """{"password":"p","roles":["root"]}""");
+        await Task.WhenAll(Enumerable.Range(100, 120).Select(i => cluster.PutAsync(node, $"app/user{i}", $"name {i}")));
+        await SendAsync(node, "PUT /v1/kv/app/user-online?ttl=1h", "1");
+        await SendAsync(node, "POST /v1/auth/enable");
+        using HttpClient root = ClientOf(node, "root"), ada = ClientOf(node, "ada");
+        (await ada.DeleteAsync("/v1/kv?prefix=app/")).EnsureSuccessStatusCode();
+        await PutAsync("other/0");
+        await Task.WhenAll(Enumerable.Range(1, 29).Select(i => PutAsync($"other/{i}")));
+        await using Browser browser = await Browser.OpenAsync(node);
+        await LogInAsync(browser, "root", "p");
+
+        await browser.FollowAsync("Changes");
+        ILocator deletion = browser.Card("Large deletions").Locator(".feed > li");
+        await Expect(deletion).ToHaveTextAsync(new Regex(@"^121 keys deleteduser adarevision \d+.*\d:\d\d .* agoapp/user…"));
+        await deletion.GetByRole(AriaRole.Button, new() { Name = "Diff" }).ClickAsync();
+        await browser.Button("Next keys").ClickAsync();
+        await Expect(deletion.Locator("pre").First).ToHaveTextAsync("name 119");
+        await browser.CheckLooksAsync("changes");
+
+        await deletion.GetByRole(AriaRole.Link, new() { Name = "Undo" }).ClickAsync();
+        await Expect(browser.Card("Preview")).ToContainTextAsync(new Regex("old value120 keysAre deleted0 keysAre left alone1 key.*app/user-online"));
+        await PutAsync("app/user-new");
+        await browser.Button("Revert").ClickAsync();
+        await browser.Button("Yes, change 120 keys").ClickAsync();
+        await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("Nothing was reverted.");
+        await Expect(browser.Card("Changes to undo").Locator(".feed > li")).ToContainTextAsync(["user root", "user ada"]);
+        await browser.CheckLooksAsync("revert");
+        Assert.Equal(1, await CountAsync("app/"));
+
+        await PutAsync("other/late");
+        await ConfirmAsync("restored 120 keys and deleted 1.");
+        Assert.Equal(("name 219", 120, 31), (await root.GetStringAsync("/v1/kv/app/user219"), await CountAsync("app/"), await CountAsync("other/")));
+        await browser.FollowAsync("Undo this revert");
+        await ConfirmAsync("restored 1 key and deleted 120.");
+
+        async Task PutAsync(string key) => (await root.PutAsync("/v1/kv/" + key, null)).EnsureSuccessStatusCode();
+
+        async Task<int> CountAsync(string prefix) => (int)JsonNode.Parse(await root.GetStringAsync("/v1/prefixes?prefix=" + prefix))!["keys"]!;
+
+        async Task ConfirmAsync(string result)
+        {
+            await browser.Button("Revert").ClickAsync();
+            await browser.Button("Yes").ClickAsync();
+            await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync(result);
+        }
+    }
+
+    [Fact]
+    public async Task Feed_NewWrites_AppearUnlessSomebodyUsesTheList()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        await Task.WhenAll(Enumerable.Range(0, 25).Select(i => cluster.PutAsync(node, $"old/{i}", "1")));
+        await using Browser browser = await Browser.OpenAsync(node);
+        await browser.FollowAsync("Changes");
+        ILocator rows = browser.Card("Changes").Locator(".feed > li");
+        await Expect(rows).ToHaveCountAsync(20);
+
+        await rows.First.HoverAsync();
+        await Expect(browser.Card("Changes")).ToContainTextAsync("Held");
+        await cluster.PutAsync(node, Markup, "1");
+
+        // The other list asks twice meanwhile, so this one has had its turn.
+        await browser.Page.WaitForResponseAsync(new Regex("min_deletes"));
+        await browser.Page.WaitForResponseAsync(new Regex("min_deletes"));
+        await Expect(rows.First).ToContainTextAsync("old/");
+        await browser.Page.Mouse.MoveAsync(0, 0);
+        await Expect(rows.First).ToContainTextAsync(Markup);
+
+        await browser.Button("Older changes").ClickAsync();
+        await Expect(rows).ToHaveCountAsync(26);
+        await browser.Field("Prefix").FillAsync("old/2");
+        await browser.Button("Filter").ClickAsync();
+        await Expect(rows).ToHaveCountAsync(6);
+
+        // A test cannot set the leader's clock, so it edits the response.
+        await browser.Page.RouteAsync(new Regex("v1/changes"), async route =>
+        {
+            IAPIResponse response = await route.FetchAsync();
+            string body = (await response.TextAsync()).Replace("InDoubt\":false", "InDoubt\":true", StringComparison.Ordinal);
+            await route.FulfillAsync(new() { Response = response, Body = body });
+        });
+        await cluster.PutAsync(node, "old/2", "2");
+        await Expect(rows.First).ToContainTextAsync("in doubt");
+        await Expect(browser.Card("Changes")).ToContainTextAsync("The leader's clock disagreed");
+        await browser.Page.UnrouteAllAsync(new() { Behavior = UnrouteBehavior.IgnoreErrors });
+    }
+
+    [Fact]
+    public async Task Keys_AsOfAMoment_ShowThePastReadOnly()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        await cluster.PutAsync(node, "config/web", "first");
+        long then = (await cluster.PutAsync(node, "config/web", "second")).Revision;
+        await SendAsync(node, "DELETE /v1/kv/config/web");
+        await using Browser browser = await Browser.OpenAsync(node);
+        await browser.FollowAsync("Keys");
+
+        await GoAsync("yesterday");
+        await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("Give a revision");
+        await GoAsync($"{then}");
+        await browser.FollowAsync("config/");
+        await browser.FollowAsync("web");
+        await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync("second");
+        await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync($"read-only. You see revision {then}, which lasted until");
+        await Expect(browser.Card("Key")).ToContainTextAsync(new Regex("Time.* agoAuthoranonymous"));
+        await Expect(browser.Button("(Edit|Delete|Restore|Watch)")).ToHaveCountAsync(0);
+        await browser.CheckLooksAsync("past");
+
+        await GoAsync("1h");
+        await Expect(browser.Card("Key")).ToContainTextAsync("This key did not exist.");
+        await browser.FollowAsync("Back to now");
+        await Expect(browser.Card("History").Locator("li").First).ToContainTextAsync(new Regex("deletedanonymous.* ago"));
+
+        async Task GoAsync(string moment)
+        {
+            await browser.Field("As of").FillAsync(moment);
+            await browser.Button("Go").ClickAsync();
+        }
+    }
+
+    [Fact]
     public async Task Login_WithAndWithoutAQuorum_ShowsWhatTheUserMayRead()
     {
         using TestCluster cluster = await TestCluster.StartAsync(3, "--enable-fault-injection", "--request-timeout", "2s");
@@ -311,6 +442,12 @@ public sealed class BrowserTests
         Directory.Move(target + ".away", target);
         await Expect(browser.Page.GetByText("No alarms.")).ToBeVisibleAsync();
     }
+
+    private static HttpClient ClientOf(TestNode node, string user) => new()
+    {
+        BaseAddress = new Uri(node.ClientAddress),
+        DefaultRequestHeaders = { Authorization = new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(user + ":p"))) },
+    };
 
     private static async Task LogInAsync(Browser browser, string user, string password)
     {

@@ -40,8 +40,40 @@ public sealed class InspectionApiTests(OneNode node)
         Assert.All(listed, entry => Assert.Equal(entry.IsPrefix ? null : entry.Key.Length + 3, entry.Bytes));
     }
 
+    [Fact]
+    public async Task Prefixes_AtAMoment_ShowTheKeysOfThen()
+    {
+        string prefix = OneNode.Key() + "/";
+        await TransactAsync([Put(prefix + "a/1", 1), Put(prefix + "a/2", 1), Put(prefix + "b", 1)]);
+        long then = (await GetAsync<PrefixPage>(node.Client, $"/v1/prefixes?prefix={prefix}")).Revision;
+        await SendAsync<DeleteResponse>(node.Client, $"DELETE /v1/kv?prefix={prefix}a/");
+        await TransactAsync([Put(prefix + "b", 5), Put(prefix + "c/1", 1)]);
+
+        PrefixPage past = await GetAsync<PrefixPage>(node.Client, $"/v1/prefixes?prefix={prefix}&at={then}");
+
+        Assert.Equal((then, 3L), (past.Revision, past.Keys));
+        Assert.Equal([(prefix + "a/", 2L, 0L), (prefix + "b", 1L, prefix.Length + 2L)], past.Entries.Select(one => (Text(one.Key), one.Keys, one.Bytes ?? 0)));
+    }
+
+    [Fact]
+    public async Task Changes_WithMinDeletes_AreTheLargeDeletionsWithTheirCommonPrefix()
+    {
+        string prefix = OneNode.Key() + "/";
+        await TransactAsync([Put(prefix + "key10", 1), Put(prefix + "key11", 1), Put(prefix + "key2", 1), Put(prefix + "other", 1)]);
+        await SendAsync<DeleteResponse>(node.Client, $"DELETE /v1/kv?prefix={prefix}k");
+        await SendAsync<DeleteResponse>(node.Client, $"DELETE /v1/kv?prefix={prefix}");
+
+        ChangeLogResponse large = await GetAsync<ChangeLogResponse>(node.Client, $"/v1/changes?prefix={prefix}&min_deletes=3&changes=2");
+        ChangeLogResponse all = await GetAsync<ChangeLogResponse>(node.Client, $"/v1/changes?prefix={prefix}&changes=2");
+
+        Assert.Equal(3, Assert.Single(large.Revisions).Deletes);
+        Assert.Equal(["none", prefix + "key", prefix], all.Revisions.Select(one => one.CommonPrefix is { } shared ? Text(shared) : "none"));
+    }
+
     [Theory]
     [InlineData("/v1/prefixes?cursor=*", "invalid-cursor")]
+    [InlineData("/v1/prefixes?at=yesterday", "invalid-parameter")]
+    [InlineData("/v1/locks?at=1", "invalid-parameter")]
     [InlineData("/v1/prefixes?start=a", "invalid-parameter")]
     [InlineData("/v1/prefixes/largest?limit=1", "invalid-parameter")]
     [InlineData("/v1/locks?limit=1001", "invalid-parameter")]
@@ -118,6 +150,7 @@ public sealed class InspectionApiTests(OneNode node)
         Assert.Equal([$"{name}/a http: first, second", $"{name}/b etcd: candidate abc2, candidate abc1"],
             list.Locks.Select(one => $"{one.Name} {one.Api}: {one.Holder.Owner}, {Assert.Single(one.Waiters).Owner}"));
         Assert.Equal((held.Token, held.Lease, false), (list.Locks[0].Token, list.Locks[0].Holder.Lease, list.More));
+        Assert.All(list.Locks, one => Assert.True(one.Holder is { Account: "anonymous", Since: not null } && one.Waiters[0].Since is not null));
         Assert.True(await GetAsync<LockList>(node.Client, $"/v1/locks?prefix={name}&limit=1") is { Locks.Count: 1, More: true });
         Assert.True(await GetAsync<LeaseList>(node.Client, "/v1/leases?limit=2") is { Leases.Count: 2, More: true });
         Assert.True(await GetAsync<LeaseInfo>(node.Client, $"/v1/leases/{0xabc1}?keys&limit=1") is { Keys.Count: 1, More: true });
@@ -137,12 +170,13 @@ public sealed class InspectionApiTests(OneNode node)
         await SendAsync<LeaseInfo>(client, "POST /v1/leases", """{"ttl":"5m","id":"10"}""");
         await SendAsync<PutKeyResponse>(client, "PUT /v1/kv/secret/etcd/a?lease=10");
         await GetAsync<PrefixSizes>(client, "/v1/prefixes/largest");
-        await SendAsync<LockInfo>(client, "POST /v1/locks/app/lock", """{"ttl":"5m"}""");
         await SendAsync<LockInfo>(client, "POST /v1/locks/secret/lock", """{"ttl":"5m"}""");
         await SendAsync<AuthStatus>(client, "POST /v1/auth/enable");
 
         client.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("root:p"u8));
-        Assert.Equal(3, (await GetAsync<LockList>(client, "/v1/locks")).Locks.Count);
+        await SendAsync<LockInfo>(client, "POST /v1/locks/app/lock", """{"ttl":"5m"}""");
+        Assert.Equal([("root", "user"), ("anonymous", "anonymous"), ("anonymous", "anonymous")],
+            (await GetAsync<LockList>(client, "/v1/locks")).Locks.Select(one => (one.Holder.Account, one.Holder.AccountKind)));
         Assert.Empty((await GetAsync<TrafficReport>(client, "/v1/traffic")).Keys);
         await SendAsync<PutKeyResponse>(client, "PUT /v1/kv/secret/a");
         await SendAsync<PutKeyResponse>(client, "PUT /v1/kv/app/a");

@@ -1,7 +1,8 @@
 using System.Buffers.Text;
 using RaftStore.Contracts;
-using RaftStore.Kv;
+using RaftStore.Kv.History;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.History;
 using RaftStore.Services.Inspection;
 
 namespace RaftStore.Server.Api.Http;
@@ -14,7 +15,7 @@ internal sealed class InspectionEndpoints(KvService store, NodeService node, Key
 
     private static readonly KeyQuery ForLargest = new("this request", [Parameters.Prefix, Parameters.Consistency]);
     private static readonly KeyQuery ForLocks = ForLargest with { Rows = [.. ForLargest.Rows, Parameters.Limit] };
-    private static readonly KeyQuery ForPrefixes = ForLocks with { Rows = [.. ForLocks.Rows, Parameters.Cursor] };
+    private static readonly KeyQuery ForPrefixes = ForLocks with { Rows = [.. ForLocks.Rows, Parameters.Cursor, Parameters.AtMoment] };
 
     public void Map(IEndpointRouteBuilder app)
     {
@@ -33,7 +34,7 @@ internal sealed class InspectionEndpoints(KvService store, NodeService node, Key
 
     /// <summary>Handles <c>GET /v1/prefixes</c>.</summary>
     private ValueTask<Problem?> PrefixesAsync(HttpContext context, ApiRequest request) =>
-        ReadAsync(context, request, ForPrefixes, (prefix, reader) =>
+        ReadAsync(context, request, ForPrefixes, (prefix, read) =>
         {
             string? cursor = Parameters.Cursor.Of(request.Target);
             if (!Base64Url.IsValid(cursor))
@@ -41,23 +42,26 @@ internal sealed class InspectionEndpoints(KvService store, NodeService node, Key
                 return new(new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it."));
             }
 
-            long keys = reader.Read(new RangeQuery(KeyQuery.RangeOf(request.Target))).Count();
-            List<PrefixNode> entries = KeyTreeService.List(reader, prefix, Base64Url.DecodeFromChars(cursor), LimitOf(request), out byte[]? next);
-            PrefixPage page = new(reader.View.Revision, keys, [.. entries.Select(Describe)], next is null ? null : Base64Url.EncodeToString(next));
-            return new(common.WriteJson(context.Response, page, page.Revision));
+            // Revision 0 is as empty as revision 1, but a RangeQuery would read it as the latest.
+            (KvReader reader, long revision) = (read.Reader!, Math.Max(read.Revision, 1));
+            long keys = KeyTreeService.Count(reader, revision, KeyQuery.RangeOf(request.Target));
+            List<PrefixNode> entries = KeyTreeService.List(reader, revision, prefix, Base64Url.DecodeFromChars(cursor), LimitOf(request), out byte[]? next);
+            PrefixPage page = new(read.Revision, keys, [.. entries.Select(Describe)], next is null ? null : Base64Url.EncodeToString(next));
+            return new(common.WriteJson(context.Response, page, reader.View.Revision));
         });
 
     /// <summary>Handles <c>GET /v1/prefixes/largest</c>.</summary>
-    private ValueTask<Problem?> LargestAsync(HttpContext context, ApiRequest request) => ReadAsync(context, request, ForLargest, async (prefix, reader) =>
+    private ValueTask<Problem?> LargestAsync(HttpContext context, ApiRequest request) => ReadAsync(context, request, ForLargest, async (prefix, read) =>
     {
-        PrefixUsage usage = await prefixes.MeasureAsync(reader, prefix, context.RequestAborted);
+        PrefixUsage usage = await prefixes.MeasureAsync(read.Reader!, prefix, context.RequestAborted);
         return common.WriteJson(context.Response, new PrefixSizes(usage.Revision, usage.Keys, usage.Bytes, [.. usage.Largest.Select(Describe)]));
     });
 
     /// <summary>Handles <c>GET /v1/locks</c>.</summary>
     private ValueTask<Problem?> LocksAsync(HttpContext context, ApiRequest request) =>
-        ReadAsync(context, request, ForLocks, (prefix, reader) =>
+        ReadAsync(context, request, ForLocks, (prefix, read) =>
         {
+            KvReader reader = read.Reader!;
             List<HeldLock> locks = HeldLocks.List(reader, prefix, LimitOf(request), out bool more);
             return new(common.WriteJson(context.Response, new LockList([.. locks.Select(held => Describe(held, reader.View))], more), reader.View.Revision));
         });
@@ -89,17 +93,27 @@ internal sealed class InspectionEndpoints(KvService store, NodeService node, Key
 
     private static LockQueueInfo Describe(HeldLock held, KvView view)
     {
-        LeasesView leases = view.Table<LeasesView>();
-        LockClaimInfo[] claims =
-        [
-            .. held.Claims.Select(claim => new LockClaimInfo(claim.Owner, claim.Lease,
-                leases.Find(claim.Lease) is { } lease ? ApiDuration.Format(Math.Max(0, leases.EndOf(lease) - view.ClusterTimeMs)) : null)),
-        ];
+        LockClaimInfo[] claims = [.. held.Claims.Select(claim => Describe(claim, view))];
         return new LockQueueInfo(held.Name, held.IsEtcd ? "etcd" : "http", held.Claims[0].Token, claims[0], held.Waiting, claims[1..]);
     }
 
+    private static LockClaimInfo Describe(LockClaim claim, KvView view)
+    {
+        LeasesView leases = view.Table<LeasesView>();
+        LockClaimInfo info = new(claim.Owner, claim.Lease, Since: HistoryService.TimeOf(claim.SinceMs));
+        if (leases.Find(claim.Lease) is not { } lease)
+        {
+            return info;
+        }
+
+        Author account = view.AuthorOf(lease.Owner);
+        string remaining = ApiDuration.Format(Math.Max(0, leases.EndOf(lease) - view.ClusterTimeMs));
+        return info with { Remaining = remaining, Account = account.Name, AccountKind = HistoryService.NameOf(account.Kind) };
+    }
+
     /// <summary>Checks the query, and responds for its prefix from a reader that checks the caller's permissions.</summary>
-    private async ValueTask<Problem?> ReadAsync(HttpContext context, ApiRequest request, KeyQuery query, Func<byte[], KvReader, ValueTask<Problem?>> respond)
+    private async ValueTask<Problem?> ReadAsync(
+        HttpContext context, ApiRequest request, KeyQuery query, Func<byte[], ReadOutcome, ValueTask<Problem?>> respond)
     {
         if (query.Check(request.Target) is { } malformed)
         {
@@ -108,6 +122,6 @@ internal sealed class InspectionEndpoints(KvService store, NodeService node, Key
 
         using ReadOutcome read = await store.ScanAsync(request.Call, KeyQuery.ConstraintsOf(request.Target) with { IsInspection = true });
         return KvReadHandler.SetStaleness(context.Response, read) ?? context.CheckSendBuffer()
-            ?? await respond(Parameters.Prefix.Of(request.Target) ?? [], read.Reader!);
+            ?? await respond(Parameters.Prefix.Of(request.Target) ?? [], read);
     }
 }

@@ -22,7 +22,7 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
         "a watch", [Key, Prefix, Start, End, FromRevision, Previous, KeysOnly, Filter, Parameters.Encoding, Progress, LastEventId]);
 
     public static readonly KeyQuery Find = new("the revision of a moment", [AtMoment, .. Freshness]);
-    public static readonly KeyQuery Log = new("a list of changes", [Key, Prefix, Start, End, Since, Until, Limit, Changes, .. Freshness]);
+    public static readonly KeyQuery Log = new("a list of changes", [Key, Prefix, Start, End, Since, Until, Limit, Changes, MinDeletes, .. Freshness]);
     public static readonly KeyQuery Diff = new("a diff", [Key, Prefix, Start, End, From, To, Limit, Cursor, KeysOnly, Parameters.Encoding, .. Freshness]);
     public static readonly KeyQuery Preview = new("the preview of a revert", [Prefix, To]);
     public static readonly KeyQuery Revert = new("a revert", [Prefix]);

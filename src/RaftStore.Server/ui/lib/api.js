@@ -33,17 +33,22 @@ export const get = async (path, query) => (await request(path, { query })).json(
 /** Reads this node's own copy of the store. That needs no quorum, and puts no load on the leader. */
 export const read = (path, query) => get(path, { ...query, consistency: 'stale' });
 
-/** A key now, or at a revision. If the key does not exist, `bytes` is null, and `revision` is that of its deletion, or 0. */
-export async function readKey(key, revision) {
+/** A key now, or at a moment. If the key does not exist, `bytes` is null, and `revision` is that of its deletion, or 0. */
+export async function readKey(key, at) {
   try {
-    const response = await request('v1/kv', { query: { key64: toBase64Url(key), revision, consistency: 'stale' } });
+    const response = await request('v1/kv', { query: { key64: toBase64Url(key), at, consistency: 'stale' } });
     const header = name => response.headers.get(`RaftStore-${name}`);
+    const [authorKind, name] = (header('Author') ?? 'unknown').split(':');
     return {
       bytes: new Uint8Array(await response.arrayBuffer()),
       revision: Number(header('Mod-Revision')),
       created: Number(header('Create-Revision')),
       version: Number(header('Version')),
       lease: header('Lease'),
+      time: header('Time'),
+      timeInDoubt: header('Time-In-Doubt') !== null,
+      author: name ? decodeURIComponent(name) : authorKind,
+      authorKind,
     };
   } catch (error) {
     if (error.type !== 'key-not-found') throw error;

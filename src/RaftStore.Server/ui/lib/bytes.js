@@ -29,6 +29,11 @@ export function showKey(key) {
     : text.replace(/(?! )[\\\p{C}\p{Z}]/gu, character => character === '\\' ? '\\\\' : escapeBytes(encode(character)));
 }
 
+/** A name that a client chose, escaped like a key. */
+export const showName = name => showKey(String.fromCharCode(...encode(name)));
+
+export const fromBase64 = text => Uint8Array.from(atob(text), character => character.charCodeAt(0));
+
 export const parseKey = text => text.replace(/\\x([0-9a-fA-F]{2})|(\\\\)|[^\0-\x7f]/gu,
   (character, digits, backslash) => backslash ? '\\' : String.fromCharCode(...digits ? [parseInt(digits, 16)] : encode(character)));
 

@@ -24,9 +24,12 @@ export const duration = orDash(ms => {
 /** Reformats a duration of the API, such as "21500ms". */
 export const apiDuration = orDash(text => duration(parseInt(text, 10) * { ms: 1, s: 1e3, m: 6e4, h: 36e5 }[text.replace(/\d+/, '')]));
 
+export const ago = when => `${duration(Date.now() - Date.parse(when))} ago`;
+
 /** The local time, with the date unless it is today. */
 export function time(when) {
-  const date = new Date(when);
-  const day = date.toDateString() === new Date().toDateString() ? '' : `${date.toLocaleDateString('en', { month: 'short', day: 'numeric' })}, `;
+  const [date, now] = [new Date(when), new Date()];
+  const year = date.getFullYear() === now.getFullYear() ? undefined : 'numeric';
+  const day = date.toDateString() === now.toDateString() ? '' : `${date.toLocaleDateString('en', { year, month: 'short', day: 'numeric' })}, `;
   return day + date.toLocaleTimeString('en-GB');
 }

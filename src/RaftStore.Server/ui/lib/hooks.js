@@ -17,13 +17,16 @@ export function useTask(start, dependencies) {
   }, dependencies);
 }
 
-/** Loads data repeatedly. The last data stays until new data or an error replaces it. */
+/** Loads data repeatedly, or once if the pause is null. The last data stays until new data or an error replaces it. */
 export function usePoll(load, pauseMs, dependencies = []) {
   const [result, setResult] = useState({});
-  useTask(signal => repeat(async () => {
-    const next = await load().then(data => ({ data }), error => ({ error }));
-    if (!signal.aborted) setResult(next);
-  }, pauseMs, signal), dependencies);
+  useTask(signal => {
+    const step = async () => {
+      const next = await load().then(data => ({ data }), error => ({ error }));
+      if (!signal.aborted) setResult(next);
+    };
+    return pauseMs === null ? step() : repeat(step, pauseMs, signal);
+  }, dependencies);
   return result;
 }
 

@@ -1,9 +1,7 @@
 import { html } from '../lib/preact.js';
-import { duration, size, time } from '../lib/format.js';
+import { ago, duration, size, time } from '../lib/format.js';
 import { repeat, useTask } from '../lib/hooks.js';
 import { Alarms, Card, Empty, Loaded, Table, Tile } from './components.js';
-
-const ago = when => `${duration(Date.now() - Date.parse(when))} ago`;
 
 export function Backups({ model: { alarms }, monitor }) {
   useTask(signal => repeat(() => monitor.pollBackups(), 5000, signal), []);

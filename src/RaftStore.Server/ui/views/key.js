@@ -1,21 +1,31 @@
-// One key: its value and its history, kept current by a watch.
+// One key: its value and its history. A watch keeps them current, unless they are of the past.
 import { html, useRef, useState } from '../lib/preact.js';
-import { readKey, watch, writeKey } from '../lib/api.js';
+import { read, readKey, watch, writeKey } from '../lib/api.js';
 import { asText, showKey, toBase64Url } from '../lib/bytes.js';
 import { size } from '../lib/format.js';
 import { link, repeat, useAction, useTask } from '../lib/hooks.js';
 import { Badge, Card, Empty, Failure, Loaded } from './components.js';
+import { Author, DoubtNote, When } from './history.js';
 import { Diff, Editor, Value } from './value.js';
 
 const PAGE = 10;
 
+/** A deletion has no version that could tell its time and author, so they come from the log. */
+async function readVersion(name, at) {
+  const version = await readKey(name, at);
+  const { bytes, revision } = version;
+  if (bytes || !revision) return version;
+  const { revisions } = await read('v1/changes', { key64: toBase64Url(name), since: revision - 1, until: revision, changes: 0 });
+  return { ...revisions[0], ...version };
+}
+
 /** Reads a key's versions, newest first: each is at the revision before the next one. `known` has the versions of the last call. */
-async function readHistory(name, wanted, known) {
-  const versions = [await readKey(name)];
+async function readHistory(name, at, wanted, known) {
+  const versions = [await readVersion(name, at)];
   try {
     while (versions.at(-1).revision > 0 && versions.length <= wanted) {
       const { revision } = versions.at(-1);
-      versions.push(known.find((_, i) => known[i - 1]?.revision === revision) ?? await readKey(name, revision - 1));
+      versions.push(known.find((_, i) => known[i - 1]?.revision === revision) ?? await readVersion(name, revision - 1));
     }
     return { versions };
   } catch (error) {
@@ -25,15 +35,15 @@ async function readHistory(name, wanted, known) {
 }
 
 /** Reloads after a change, but at most once a second, however hot the key is. */
-function useHistory(name, wanted, reloads) {
+function useHistory(name, at, wanted, reloads) {
   const [result, setResult] = useState({});
   const isStale = useRef();
   const known = useRef([]);
-  useTask(signal => watch({ key64: toBase64Url(name) }, signal, () => isStale.current = true, () => isStale.current = true), []);
+  useTask(signal => at || watch({ key64: toBase64Url(name) }, signal, () => isStale.current = true, () => isStale.current = true), []);
   useTask(signal => repeat(async round => {
     if (round > 0 && !isStale.current) return;
     isStale.current = false;
-    const next = await readHistory(name, wanted, known.current).then(data => ({ data }), error => ({ error }));
+    const next = await readHistory(name, at, wanted, known.current).then(data => ({ data }), error => ({ error }));
     if (signal.aborted) return;
     known.current = next.data?.versions ?? [];
     setResult(next);
@@ -47,13 +57,13 @@ function download(name, bytes) {
   URL.revokeObjectURL(href);
 }
 
-export function Key({ name, onChange }) {
+export function Key({ name, at, onChange }) {
   const [wanted, setWanted] = useState(PAGE);
   const [reloads, setReloads] = useState(0);
   const [editing, setEditing] = useState(null);
   const [deleting, setDeleting] = useState(null);
   const [run, { busy, error }] = useAction();
-  const result = useHistory(name, wanted, reloads);
+  const result = useHistory(name, at, wanted, reloads);
   const current = result.data?.versions[0];
   const edit = bytes => setEditing({ base: current, bytes: bytes ?? new Uint8Array() });
   const done = () => {
@@ -65,27 +75,30 @@ export function Key({ name, onChange }) {
   const actions = !current || editing ? null : deleting ? html`
     <button class="danger" disabled=${busy} onClick=${() => run(() => writeKey(name, null, deleting).finally(done))}>Delete version ${deleting.version}</button>
     <button onClick=${() => setDeleting(null)}>Cancel</button>` : html`
-    <button class="primary" onClick=${() => edit(current.bytes)}>${current.bytes ? 'Edit' : 'Create'}</button>
-    ${current.bytes && html`
-      <button onClick=${() => download(name, current.bytes)}>Download</button>
-      <button onClick=${() => setDeleting(current)}>Delete</button>`}`;
+    ${!at && html`<button class="primary" onClick=${() => edit(current.bytes)}>${current.bytes ? 'Edit' : 'Create'}</button>`}
+    ${current.bytes && html`<button onClick=${() => download(name, current.bytes)}>Download</button>`}
+    ${current.bytes && !at && html`<button onClick=${() => setDeleting(current)}>Delete</button>`}`;
   return html`
     <${Card} title="Key" actions=${actions}>
       <h3 class="key">${showKey(name)}</h3>
       ${current?.bytes && html`<${Facts} ...${current} />`}
       <${Failure} error=${error} />
       ${editing ? html`<${Editor} name=${name} ...${editing} onDone=${done} />` : html`
-        <${Loaded} result=${result}>${() => current.bytes ? html`<${Value} bytes=${current.bytes} />`
-          : html`<${Empty}>${current.revision ? `This key was deleted at revision ${current.revision}.` : 'This key does not exist.'}<//>`}<//>`}
+        <${Loaded} result=${result}>${() => current.bytes ? html`<${Value} bytes=${current.bytes} />` : html`
+          <${Empty}>This key ${current.revision ? `was deleted at revision ${current.revision}` : at ? 'did not exist' : 'does not exist'}.<//>`}
+        <//>`}
     <//>
-    ${current?.revision > 0 && html`<${History} ...${result.data} wanted=${wanted} onMore=${() => setWanted(wanted + PAGE)} onRestore=${!editing && edit} />`}`;
+    ${current?.revision > 0 && html`
+      <${History} ...${result.data} wanted=${wanted} onMore=${() => setWanted(wanted + PAGE)} onRestore=${!editing && !at && edit} />`}`;
 }
 
-const Facts = ({ bytes, version, revision, created, lease }) => html`
+const Facts = ({ bytes, version, revision, created, lease, ...change }) => html`
   <dl class="facts">
     <div><dt>Value</dt><dd>${size(bytes.length)}${asText(bytes) === null && ', binary'}</dd></div>
     <div><dt>Version</dt><dd>${version}</dd></div>
     <div><dt>Modified</dt><dd>revision ${revision}</dd></div>
+    <div><dt>Time</dt><dd><${When} ...${change} /></dd></div>
+    <div><dt>Author</dt><dd><${Author} ...${change} /></dd></div>
     <div><dt>Created</dt><dd>revision ${created}</dd></div>
     ${lease && html`<div><dt>Lease</dt><dd><a href=${link('locks', { lease })}>${lease}</a></dd></div>`}
   </dl>`;
@@ -95,17 +108,19 @@ function History({ versions, isCompacted, wanted, onMore, onRestore }) {
   return html`
     <${Card} title="History" note="Newest first" actions=${html`<button aria-pressed=${showsDiffs} onClick=${() => setShowsDiffs(!showsDiffs)}>Diffs</button>`}>
       <ol class="history">
-        ${versions.slice(0, wanted).map(({ bytes, revision, version }, i) => revision > 0 && html`
+        ${versions.slice(0, wanted).map(({ bytes, revision, version, ...change }, i) => revision > 0 && html`
           <li key=${revision}>
             <header>
               <b>Revision ${revision}</b>
               <${Badge} tone=${!bytes ? 'bad' : version === 1 ? 'good' : ''}>${!bytes ? 'deleted' : version === 1 ? 'created' : `version ${version}`}<//>
+              <${Author} ...${change} /><${When} ...${change} />
               ${bytes && i > 0 && onRestore && html`<button class="plain" onClick=${() => onRestore(bytes)}>Restore…</button>`}
             </header>
             ${bytes && (showsDiffs && versions[i + 1]?.bytes ? html`<${Diff} before=${versions[i + 1].bytes} after=${bytes} />`
-              : i > 0 ? html`<${Value} bytes=${bytes} />` : html`<p class="muted">The current value.</p>`)}
+              : i > 0 ? html`<${Value} bytes=${bytes} />` : html`<p class="muted">The value above.</p>`)}
           </li>`)}
       </ol>
+      <${DoubtNote} changes=${versions.slice(0, wanted)} />
       ${versions[wanted]?.revision > 0 ? html`<button onClick=${onMore}>Older versions</button>`
         : isCompacted && versions.at(-1).version !== 1 && html`<p class="muted">Older versions have been compacted.</p>`}
     <//>`;

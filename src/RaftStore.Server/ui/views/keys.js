@@ -5,6 +5,7 @@ import { parseKey, showKey, toBase64Url } from '../lib/bytes.js';
 import { count, number, size, time } from '../lib/format.js';
 import { link, repeat, usePoll, useTask } from '../lib/hooks.js';
 import { Badge, Card, Empty, Failure, Loaded, Table } from './components.js';
+import { MomentForm } from './history.js';
 import { Key } from './key.js';
 import { keyLink } from './usage.js';
 import { Editor } from './value.js';
@@ -16,32 +17,51 @@ const MAX_CHANGES = 100;
 /** Nobody can read faster changes, and the node would have to send them all. */
 const MAX_CHANGES_PER_SECOND = 2000;
 
-export function Keys({ parameters: { prefix = '', key, create } }) {
+export function Keys({ parameters: { prefix = '', key, at, ...now } }) {
+  const create = !at && now.create;
   const [changes, setChanges] = useState(0);
-  const [isWatching, setIsWatching] = useState(false);
+  const [wantsWatch, setWantsWatch] = useState(false);
+  const isWatching = wantsWatch && !at;
   const created = name => {
     setChanges(changes + 1);
     location.assign(name ? keyLink(name) : link('keys', { prefix }));
   };
   const actions = html`
-    <button aria-pressed=${isWatching} onClick=${() => setIsWatching(!isWatching)}>Watch</button>
-    <a class="button" href=${link('keys', { prefix, create: 1 })}>New key</a>`;
+    <a class="button" href=${link('changes', { prefix, until: at })}>Who changed these?</a>
+    ${!at && html`
+      <button aria-pressed=${isWatching} onClick=${() => setWantsWatch(!isWatching)}>Watch</button>
+      <a class="button" href=${link('keys', { prefix, create: 1 })}>New key</a>`}`;
   return html`
+    ${at && html`<${Past} key=${at} prefix=${prefix} selected=${key} at=${at} />`}
     <div class="grid browser ${key || create ? 'has-detail' : ''}">
       <${Card} title="Keys" actions=${actions}>
-        <${Search} prefix=${prefix} />
-        <${Level} key=${prefix} prefix=${parseKey(prefix)} selected=${key} changes=${changes} />
+        <${Search} prefix=${prefix} at=${at} />
+        <${MomentForm} label="As of" action="Go" at=${at} linkTo=${fields => link('keys', { prefix, key, at: fields.at })} />
+        <${Level} key="${at} ${prefix}" prefix=${parseKey(prefix)} at=${at} selected=${key} changes=${changes} />
       <//>
       <div class="stack">
-        ${isWatching && html`<${Changes} key="watch ${prefix}" prefix=${parseKey(prefix)} />`}
+        ${isWatching && html`<${LiveChanges} key="watch ${prefix}" prefix=${parseKey(prefix)} />`}
         ${create ? html`<${Card} title="New key"><${Editor} nameHint=${prefix} base=${{}} bytes=${new Uint8Array()} onDone=${created} /><//>`
-          : key ? html`<${Key} key=${key} name=${parseKey(key)} onChange=${() => setChanges(changes + 1)} />`
+          : key ? html`<${Key} key="${at} ${key}" name=${parseKey(key)} at=${at} onChange=${() => setChanges(changes + 1)} />`
           : !isWatching && html`<div class="card"><${Empty}>Select a key to see its value and history. For a deleted key, type it and press Enter.<//></div>`}
       </div>
     </div>`;
 }
 
-function Search({ prefix }) {
+function Past({ prefix, selected, at }) {
+  const { data } = usePoll(() => read('v1/revision', { at }), null);
+  return html`
+    <div class="notice warn actions" role="status">
+      <span class="grow">
+        <b>This is the past, and read-only.</b> You see revision ${data?.revision ?? at}
+        ${data?.nextChangeTime && `, which lasted until ${time(data.nextChangeTime)}`}.
+      </span>
+      <a class="button" href=${link('changes', { prefix, to: at })}>Revert to this…</a>
+      <a class="button" href=${link('keys', { prefix, key: selected })}>Back to now</a>
+    </div>`;
+}
+
+function Search({ prefix, at }) {
   const [input, timer] = [useRef(), useRef()];
   useEffect(() => {
     if (document.activeElement !== input.current || !timer.current) input.current.value = prefix;
@@ -58,7 +78,7 @@ function Search({ prefix }) {
     clearTimeout(timer.current);
     timer.current = setTimeout(() => {
       timer.current = null;
-      location.replace(link('keys', { prefix: input.current.value, key: opensKey && input.current.value }));
+      location.replace(link('keys', { prefix: input.current.value, key: opensKey && input.current.value, at }));
     }, delayMs);
   };
   const submit = event => {
@@ -72,16 +92,17 @@ function Search({ prefix }) {
     </form>`;
 }
 
-function Level({ prefix, selected, changes }) {
+function Level({ prefix, at, selected, changes }) {
   const [cursors, setCursors] = useState([]);
-  const result = usePoll(() => read('v1/prefixes', { prefix64: toBase64Url(prefix), limit: PAGE, cursor: cursors.at(-1) }), 3000, [cursors, changes]);
+  const query = { prefix64: toBase64Url(prefix), at, limit: PAGE, cursor: cursors.at(-1) };
+  const result = usePoll(() => read('v1/prefixes', query), at ? null : 3000, [cursors, changes]);
   const folder = prefix.slice(0, prefix.lastIndexOf('/') + 1);
   const parts = folder.match(/[^/]*\//g) ?? [];
   const entry = ({ key: base64, isPrefix, keys, bytes }) => {
     const key = atob(base64);
     return html`
       <li key=${base64}>
-        <a href=${isPrefix ? keyLink(key, true) : link('keys', { prefix: showKey(prefix), key: showKey(key) })}
+        <a href=${isPrefix ? keyLink(key, true, at) : link('keys', { prefix: showKey(prefix), key: showKey(key), at })}
           aria-current=${!isPrefix && showKey(key) === selected}>
           <svg viewBox="0 0 16 16" class=${isPrefix ? 'folder' : ''} aria-hidden="true">
             <path d=${isPrefix ? 'M1.5 3h4.5l1.5 2h7v8h-13z' : 'M3.5 1.5h6l3 3v10h-9zM9.5 1.5v3h3'} />
@@ -92,8 +113,8 @@ function Level({ prefix, selected, changes }) {
   };
   return html`
     <nav class="crumbs" aria-label="Prefix levels">
-      <a href=${link('keys')}>All keys</a>
-      ${parts.map((part, i) => html`<a class="key" href=${keyLink(parts.slice(0, i + 1).join(''), true)}>${showKey(part)}</a>`)}
+      <a href=${link('keys', { at })}>All keys</a>
+      ${parts.map((part, i) => html`<a class="key" href=${keyLink(parts.slice(0, i + 1).join(''), true, at)}>${showKey(part)}</a>`)}
       <span class="muted">${result.data && count(result.data.keys, 'key')}</span>
     </nav>
     ${result.error?.status === 403 ? html`<${Empty}>You may not read all of these keys. Type a prefix that your role allows.<//>` : html`
@@ -108,7 +129,7 @@ function Level({ prefix, selected, changes }) {
       <//>`}`;
 }
 
-function Changes({ prefix }) {
+function LiveChanges({ prefix }) {
   const [state, setState] = useState({ changes: [], total: 0 });
   useTask(signal => {
     const flooded = new AbortController();

@@ -1,15 +1,21 @@
 import { html, useState } from '../lib/preact.js';
 import { read } from '../lib/api.js';
-import { showKey } from '../lib/bytes.js';
+import { showKey, showName } from '../lib/bytes.js';
 import { apiDuration, number } from '../lib/format.js';
 import { link, usePoll } from '../lib/hooks.js';
 import { Badge, Card, Loaded, Table } from './components.js';
+import { Author, When } from './history.js';
 import { keyLink } from './usage.js';
 
 const LIMIT = 100;
 
 const LeaseLink = ({ lease }) => html`<a class="key" href=${link('locks', { lease })}>${lease}</a>`;
-const ownerOf = claim => claim.owner || `unnamed (lease ${claim.lease})`;
+
+/** The .NET client and kvctl name an owner HOST:PID:RANDOM, or LABEL (HOST:PID:RANDOM). */
+function ownerOf({ owner, lease }) {
+  const [, label, host, process] = owner.match(/^(?:(.*) \()?([^: ]+):(\d+):[0-9a-f]{16}\)?$/) ?? [];
+  return showName(host ? `${label ? `${label} on ` : ''}${host} (process ${process})` : owner) || `unnamed (lease ${lease})`;
+}
 
 export const Locks = ({ parameters: { lease } }) => html`
   <${HeldLocks} />
@@ -22,10 +28,12 @@ function HeldLocks() {
   return html`
     <${Card} title="Locks" note=${result.data?.more && 'There may be more locks than these'} actions=${filter}>
       <${Loaded} result=${result}>${({ locks }) => html`
-        <${Table} columns=${['Name', 'Holder', 'Waiters, in order', '#Token', '#Lease', '#Expires in']} empty="Nobody holds a lock."
+        <${Table} columns=${['Name', 'Holder', 'Account', 'Since', 'Waiters, in order', '#Token', '#Lease', '#Expires in']} empty="Nobody holds a lock."
           rows=${locks.map(({ name, api, token, holder, waiting, waiters }) => [
             html`<span class="key">${name}</span> ${api === 'etcd' && html`<${Badge}>etcd<//>`}`,
-            html`<b class="wrap">${ownerOf(holder)}</b>`,
+            html`<b class="wrap" title=${holder.owner}>${ownerOf(holder)}</b>`,
+            html`<${Author} author=${holder.account} authorKind=${holder.accountKind} />`,
+            html`${api === 'etcd' && holder.since && 'asked at '}<${When} time=${holder.since} />`,
             html`<span class="wrap">${waiters.map(ownerOf).join(', ') || '–'}
               ${waiting > waiters.length && ` and ${number(waiting - waiters.length)} more`}</span>`,
             token,

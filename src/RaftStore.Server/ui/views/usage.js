@@ -9,7 +9,7 @@ import { Bars, Card, Loaded } from './components.js';
 const MAX_RANKED = 10;
 
 export const parentOf = key => key.slice(0, key.slice(0, -1).lastIndexOf('/') + 1);
-export const keyLink = (key, isPrefix) => link('keys', isPrefix ? { prefix: showKey(key) } : { prefix: showKey(parentOf(key)), key: showKey(key) });
+export const keyLink = (key, isPrefix, at) => link('keys', { prefix: showKey(isPrefix ? key : parentOf(key)), key: !isPrefix && showKey(key), at });
 
 export function LargestPrefixes({ monitor, limit }) {
   const [trail, setTrail] = useState([]);

@@ -1,0 +1,52 @@
+// Finds moments, and reads the log of changes.
+import { read, request } from './api.js';
+
+const UNITS_MS = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 };
+
+/** A page of the log examines 100,000 changes. One search covers a million, and then asks before it keeps the node busy any longer. */
+const MAX_PAGES = 10;
+
+/** The revision of what a user typed. An age counts from the browser's clock, because a node's clock may be the wrong one. */
+export async function findRevision(text) {
+  const [, amount, unit] = text.match(/^(\d+) ?(ms|s|m|h|d)$/) ?? [];
+  const when = unit ? Math.max(0, Date.now() - amount * UNITS_MS[unit])
+    : /^\d\d?:\d\d(:\d\d)?$/.test(text) ? Date.parse(`${new Date().toDateString()} ${text}`)
+    : /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/i.test(text) ? Date.parse(text.toUpperCase().replace(' ', 'T')) : NaN;
+  if (Number.isNaN(when) && !/^\d+$/.test(text)) {
+    throw new Error('Give a revision (42), an age (90s, 10m, 2h or 7d), or a local time (14:30, or 2026-03-01 14:30:05).');
+  }
+  if (when > Date.now()) throw new Error('That time is in the future. For an earlier day, add the date: 2026-03-01 14:30.');
+  return (await read('v1/revision', { at: Number.isNaN(when) ? text : new Date(when).toISOString() })).revision;
+}
+
+/** Reads up to `limit` revisions, newest first. If older ones may follow, `next` is their `until`. `head` is the store's revision at the first request. */
+export async function readLog(query, limit) {
+  const log = { revisions: [], next: query.until };
+  for (let pages = 0; pages === 0 || (log.next && pages < MAX_PAGES && log.revisions.length < limit); pages++) {
+    const response = await request('v1/changes', { query: { ...query, until: log.next, limit: limit - log.revisions.length, consistency: 'stale' } });
+    const page = await response.json();
+    log.head ??= Number(response.headers.get('RaftStore-Revision'));
+    log.revisions.push(...page.revisions);
+    Object.assign(log, { next: page.next, since: page.since });
+  }
+  return log;
+}
+
+/** Adds the revisions since a log was read, and keeps the newest `limit`. It reads only what is new, however long the first search was. */
+export async function refreshLog(log, query, limit) {
+  const newer = await readLog({ ...query, since: log.head }, limit).catch(error => {
+    if (error.type !== 'compacted') throw error;
+  });
+  if (!newer) return readLog(query, limit);
+  const revisions = newer.next ? newer.revisions : [...newer.revisions, ...log.revisions];
+  return { ...log, head: newer.head, revisions: revisions.slice(0, limit), next: revisions[limit]?.revision ?? newer.next ?? log.next };
+}
+
+/** Adds up to `limit` older revisions. */
+export async function extendLog(log, query, limit) {
+  const older = await readLog({ ...query, until: log.next }, limit).catch(error => {
+    if (error.type !== 'compacted') throw error;
+    return { revisions: [], since: log.next };
+  });
+  return { ...log, revisions: [...log.revisions, ...older.revisions], next: older.next, since: older.since };
+}
