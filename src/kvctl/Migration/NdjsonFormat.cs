@@ -7,7 +7,7 @@ internal static class NdjsonFormat
 {
     /// <summary>Replaces bytes that are not UTF-8. JSON allows this character nowhere, so the error names the right line. An exception from the decoder would
     /// come while it fills its buffer, several lines too early.</summary>
-    private const string Substitute = "\u001a";
+    private const char Substitute = '\u001a';
 
     /// <summary>Reads the keys lazily, one line at a time. Each enumeration starts at the beginning of the stream.</summary>
     /// <param name="what">The file's name in error messages.</param>
@@ -15,7 +15,7 @@ internal static class NdjsonFormat
     public static IEnumerable<ImportChange> Read(Stream input, string what, CancellationToken cancellationToken)
     {
         input.Position = 0;
-        var utf8 = Encoding.GetEncoding("utf-8", EncoderFallback.ExceptionFallback, new DecoderReplacementFallback(Substitute));
+        var utf8 = Encoding.GetEncoding("utf-8", EncoderFallback.ExceptionFallback, new DecoderReplacementFallback($"{Substitute}"));
         using StreamReader lines = new(input, utf8, leaveOpen: true);
         for (long number = 1; lines.ReadLine() is { } line; number++)
         {
@@ -27,7 +27,7 @@ internal static class NdjsonFormat
 
             ImportChange? put = Parse(line);
             string? fault = put is not null ? put.Fault
-                : line.Contains(Substitute, StringComparison.Ordinal) ? "is not UTF-8 text"
+                : line.Contains(Substitute) ? "is not UTF-8 text"
                 : "is not a JSON object with \"key\" and \"value\"; for another kind of file, use --format json or --format consul";
             yield return fault is null ? put! : throw new UsageException($"line {number} of {what} {fault}");
         }

@@ -11,6 +11,7 @@ public sealed class ImportInputTests
 
     [Theory]
     [InlineData("json", "{\n  \"a\": 1\n  \"b\": 2}", "line 3, column 3 of standard input is not valid JSON")]
+    [InlineData("json", "{\"a\":tru,\"password\":1}", "is not valid JSON: expected true, false, null or a quoted string\n")]
     [InlineData("json", "", "line 1, column 1 of standard input is not valid JSON")]
     [InlineData("json", " []", "line 1, column 2 of standard input is not a JSON object")]
     [InlineData("json", "{\"a\":{\"b\":1},\n\"A:B\":2}", "line 2, column 7 of standard input sets 'A:B' a second time")]
