@@ -7,6 +7,7 @@ using RaftStore.Services.Accounts;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Etcd;
 using RaftStore.Services.Fairness;
+using RaftStore.Services.History;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Keys;
 using RaftStore.Services.Leases;
@@ -53,6 +54,7 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
         NodeQuota quota = new(this, settings, NullLogger<NodeQuota>.Instance);
         Store = new KvService(this, Permissions, quota, new TrafficSampler(clock), Fairness, settings);
         Watches = new WatchService(this, Store, _limits, Fairness, settings, NullLoggerFactory.Instance);
+        History = new HistoryService(Store, Fairness, this, settings);
         Leases = new LeaseService(this, Store, Permissions);
         Locks = new LockService(this, Store, Leases, Permissions);
         Accounts = new AuthService(this, Store, Permissions, _passwords, Authenticator, settings);
@@ -71,6 +73,8 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
     public KvService Store { get; }
 
     public WatchService Watches { get; }
+
+    public HistoryService History { get; }
 
     public LeaseService Leases { get; }
 
@@ -91,7 +95,7 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
 
     protected override StartedNode? Started => _started;
 
-    /// <summary>Gives a replica this process's timers and memory limits.</summary>
+    /// <summary>Gives a replica this process's timers, time of day and memory limits.</summary>
     public NodeOptions Adapt(NodeOptions options) => options with
     {
         Time = Time,

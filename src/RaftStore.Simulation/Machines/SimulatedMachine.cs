@@ -130,7 +130,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     public long TimeOfDayOffsetMs { get; set; }
 
     /// <summary>The machine's time of day, which may step.</summary>
-    public DateTimeOffset TimeOfDay => DateTimeOffset.UnixEpoch.AddYears(50).AddMilliseconds(_world.Events.NowMs + TimeOfDayOffsetMs);
+    public DateTimeOffset TimeOfDay => _world.TimeOfDay.AddMilliseconds(TimeOfDayOffsetMs);
 
     /// <summary>How long it takes until this machine's clock has advanced by some microseconds.</summary>
     public long ToWorldUs(long durationUs) => ((durationUs * 100) + _clockPercent - 1) / _clockPercent;

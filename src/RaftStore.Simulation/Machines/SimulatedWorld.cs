@@ -55,6 +55,9 @@ internal abstract class SimulatedWorld
     /// <summary>The machines that may run: members, and former members that do not know of their removal.</summary>
     public IReadOnlyList<SimulatedMachine> Present => [.. _machines.Where(machine => machine.MayRun)];
 
+    /// <summary>The true time of day.</summary>
+    public DateTimeOffset TimeOfDay => DateTimeOffset.UnixEpoch.AddYears(50).AddMilliseconds(Events.NowMs);
+
     /// <summary>True in the second phase: no new faults.</summary>
     public bool IsHealed { get; protected set; }
 

@@ -1,3 +1,4 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Store;
 using RaftStore.Node.Watches;
 using RaftStore.Simulation.Tracing;
@@ -34,6 +35,7 @@ internal sealed class ReferenceStore(long maxSteps)
     {
         // This reader keeps the changes that the batch itself compacts.
         using KvReader before = Store.OpenReader(ReaderKind.Node)!;
+        SortedDictionary<long, long> authors = [];
         foreach (Entry entry in batch)
         {
             Store.Begin(entry.Id.Index, batch.ClusterTimeMs, entry.Kind == EntryKind.Command ? entry.Payload : default);
@@ -41,6 +43,8 @@ internal sealed class ReferenceStore(long maxSteps)
             {
                 SimAssert.That(steps <= maxSteps, $"entry {entry.Id} takes more than {maxSteps} steps, and all other writes wait for it");
             }
+
+            authors.TryAdd(Store.State.Revision, entry.Kind == EntryKind.Command && !entry.Payload.IsEmpty ? AuthorOf(entry.Payload) : 0);
         }
 
         Store.Publish();
@@ -48,9 +52,15 @@ internal sealed class ReferenceStore(long maxSteps)
         using KvReader after = Store.OpenReader(ReaderKind.Node, before)!;
         after.VisitChanges(before.View.Revision, (in KvChangeSpan change) =>
         {
-            _changes[(int)change.Item.ModRevision].Add(WatchedChange.Copy(change, withPrevious: true));
+            (long revision, Attribution attribution) = (change.Item.ModRevision, change.Item.Stamp.Attribution);
+            SimAssert.That(attribution.IsKnown && attribution.Account == authors[revision],
+                $"revision {revision} of account {authors[revision]} has the time {attribution.TimeMs} and the author {attribution.Account}");
+            _changes[(int)revision].Add(WatchedChange.Copy(change, withPrevious: true));
             return true;
         });
         Committed?.Invoke();
     }
+
+    private static long AuthorOf(ReadOnlySpan<byte> command) =>
+        CommandLayout.TryRead(command, out ExpireLeasesCommand _) ? Attribution.LeaseExpiry : KvCommand.AccountOf(command);
 }

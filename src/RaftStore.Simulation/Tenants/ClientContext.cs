@@ -31,6 +31,9 @@ internal sealed class ClientContext(SimulatedWorld world, ReferenceStore referen
     /// <summary>True while other clients are the only thing that can hinder a client.</summary>
     public bool IsCalm => !Profile.HasMachineFaults && world.Profile.DiskStallPerMille == 0 && !world.IsHealed;
 
+    /// <summary>Every error that a machine's time of day has had so far, in milliseconds. The first is 0.</summary>
+    public List<long> ClockErrorsMs { get; } = [0];
+
     /// <summary>True once the clients should finish their work.</summary>
     public bool IsEnding => world.IsHealed;
 

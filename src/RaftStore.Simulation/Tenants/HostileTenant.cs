@@ -1,3 +1,4 @@
+using RaftStore.Contracts;
 using RaftStore.Etcd;
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Runtime;
@@ -41,7 +42,8 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
     public void Start()
     {
         // Each run leaves out some actions, so that the others go further (swarm testing).
-        Func<Task>[] all = [FillAsync, FloodAsync, FloodAsync, TransactAsync, WatchAsync, WatchAsync, RenewAsync, DrainAsync, TrespassAsync, TryLimitsAsync];
+        Func<Task>[] all =
+            [FillAsync, FloodAsync, FloodAsync, TransactAsync, WatchAsync, WatchAsync, RenewAsync, DrainAsync, TrespassAsync, TryLimitsAsync, UndoAsync];
         Func<Task>[] actions = [FloodAsync, .. all.Where(_ => !_random.OneIn(3))];
         for (int i = 0; i < Workers; i++)
         {
@@ -147,6 +149,26 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
         context.World.Coverage.Hit("costly request refused", problem?.Type == ProblemType.RangeTooLarge ? 1 : 0);
     });
 
+    /// <summary>Reads the history of the whole store, and reverts its own prefix back and forth. I16: the history shows only its own keys.</summary>
+    private Task UndoAsync() => RepeatAsync(mostRequests: 20, async () =>
+    {
+        Moment moment = _random.OneIn(3) ? Moment.FromAge(TimeSpan.FromMilliseconds(DrawSize(10_000)))
+            : Moment.FromRevision(_random.Between(context.Reference.View.CompactedRevision, context.Reference.View.Revision));
+        if (_random.OneIn(2))
+        {
+            RevertResponse? reverted = (await Client.RevertAsync(Prefix, moment, unchangedSince: null)).Value;
+            context.World.Coverage.Hit("revert of hundreds of keys", reverted?.Puts + reverted?.Deletes > 200 ? 1 : 0);
+            return;
+        }
+
+        IEnumerable<byte[]>? shown = _random.OneIn(2) ? (await Client.DiffAsync("", moment, to: null, DrawSize(1000))).Value
+            : (await Client.ListChangesAsync("", moment, DrawSize(1000))).Value?.Revisions.SelectMany(revision => revision.Changes, (_, change) => change.Key);
+        foreach (string key in context.Profile.HasAccounts ? (shown ?? []).Select(bytes => Encoding.ASCII.GetString(bytes)) : [])
+        {
+            SimAssert.That(Prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal)), $"the history shows {key} to {Client.User}");
+        }
+    });
+
     private async Task RenewAsync()
     {
         if ((await Client.WriteAsync(new GrantLeaseCommand(0, TtlMs: 1000))).Result.Lease is { Id: var id })
@@ -234,6 +256,7 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
         [
             ("reads a key", (await Client.GetAsync("key0")).Problem),
             ("writes a key", (await Client.PutAsync("key0", [])).Problem),
+            ("reverts a prefix", (await Client.RevertAsync("key", Moment.FromRevision(context.Reference.View.Revision), unchangedSince: null)).Problem),
             ("takes the lock", (await Client.WriteAsync(acquire)).Problem),
             ("revokes a lease", lease == 0 ? Authorizer.Refuse(isAuthenticated: true) : (await Client.WriteAsync(new RevokeLeaseCommand(lease))).Problem),
         ];

@@ -16,6 +16,7 @@ internal sealed class ServiceWorkload
     private const int CheckEveryMs = 50;
     private const long MaxSetUpMs = 300_000;
     private const long MaxClockOffsetMs = 30 * 60_000;
+    private const long MaxRightClocksMs = 30_000;
 
     private readonly ClientContext _context;
     private readonly ClientHistory _history;
@@ -61,6 +62,7 @@ internal sealed class ServiceWorkload
 
         _context.Start(new WatchClient(_context, _modest, ["key", "key3", "own/"], isPrompt: true).RunAsync);
         _context.Start(new WatchClient(_context, _administrator.Root, ["key", _tenants[0].Prefix], isPrompt: false).RunAsync);
+        _context.Start(new HistoryClient(_context, _modest).RunAsync);
         _context.Start(_administrator.CompactAsync);
         _context.Start(MonitorAsync);
         _leases.Start();
@@ -111,6 +113,9 @@ internal sealed class ServiceWorkload
     private async Task MonitorAsync()
     {
         RandomStream random = _context.RandomFor("times of day");
+
+        // Times can only be checked closely until a clock is wrong.
+        long firstStepMs = random.OneIn(3) ? 0 : _context.NowMs + random.Between(0, MaxRightClocksMs);
         long term = Hosts.Max(host => host.StartedReplica.Status.Term);
         for (; !_context.IsEnding; await _context.DelayAsync(CheckEveryMs))
         {
@@ -119,9 +124,10 @@ internal sealed class ServiceWorkload
             {
                 HostInvariants.Check(host);
                 SimAssert.That(!_context.IsCalm || host.StartedReplica.Status.Term == term, $"the clients alone have caused an election on {host.Id}");
-                if (random.OneIn(100))
+                if (_context.NowMs >= firstStepMs && random.OneIn(100))
                 {
-                    host.Machine.TimeOfDayOffsetMs = random.Between(-MaxClockOffsetMs, MaxClockOffsetMs);
+                    host.Machine.TimeOfDayOffsetMs = random.OneIn(3) ? 0 : random.Between(-MaxClockOffsetMs, MaxClockOffsetMs);
+                    _context.ClockErrorsMs.Add(host.Machine.TimeOfDayOffsetMs);
                     World.Coverage.Hit("time of day stepped");
                 }
             }

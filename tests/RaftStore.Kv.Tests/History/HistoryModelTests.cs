@@ -189,11 +189,11 @@ public sealed class HistoryModelTests
     {
         using KvReader reader = OpenReader();
         (string prefix, long since, int maxRevisions, int maxChanges) = (DrawPrefix(), DrawRevision(), _random.Next(1, 8), _random.Next(6));
-        long until = _random.NextInt64(since, View.Revision + 1);
+        (long until, int minDeletes) = (_random.NextInt64(since, View.Revision + 1), _random.Next(4) == 0 ? 2 : 0);
         List<LoggedRevision> logged = [];
         for (long? next = until; next is not null;)
         {
-            ChangeLogPage page = new(reader, RangeOf(prefix), since, next.Value, maxRevisions, maxChanges);
+            ChangeLogPage page = new(reader, RangeOf(prefix), since, next.Value, maxRevisions, maxChanges) { MinDeletes = minDeletes };
             Run(page.Step);
             logged.AddRange(page.Revisions);
             next = page.Next;
@@ -201,7 +201,8 @@ public sealed class HistoryModelTests
             See("log had pages", next is not null);
         }
 
-        long[] revisions = [.. Enumerable.Range((int)since + 1, (int)(until - since)).Reverse().Where(revision => Shown(revision).Length > 0)];
+        IEnumerable<long> revisions = Enumerable.Range(0, (int)(until - since)).Select(age => until - age)
+            .Where(revision => Shown(revision) is [_, ..] shown && shown.Count(change => change.After is null) >= minDeletes);
         Assert.Equal(revisions, logged.Select(revision => revision.Revision));
         foreach (LoggedRevision revision in logged)
         {
@@ -212,6 +213,8 @@ public sealed class HistoryModelTests
             Assert.Equal(
                 shown.Take(maxChanges).Select(change => (change.Key, change.After is null, change.After?.Value.Length ?? 0, change.After?.Lease ?? 0)),
                 revision.Changes.Select(change => (Bytes.Text(change.Key), change.Version == 0, change.ValueBytes, change.Lease)));
+            string shared = shown.Aggregate(shown[0].Key, (common, change) => common[..common.AsSpan().CommonPrefixLength(change.Key)]);
+            Assert.Equal(shown.Length > maxChanges ? Bytes.Of(shared) : null, revision.CommonPrefix);
         }
 
         NaiveChange[] Shown(long revision) =>
