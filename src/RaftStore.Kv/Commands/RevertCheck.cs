@@ -12,6 +12,7 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     private KvResult? _refusal;
     private long _growthBytes;
     private long _putBytes;
+    private long _historyBytes;
 
     internal long Puts { get; private set; }
 
@@ -24,6 +25,8 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     /// <returns>False if the revert is refused.</returns>
     internal bool Add(KeyVersion? target, KeyVersion current)
     {
+        // The old value is compared, and then compared again and copied. The steps make a snapshot due, which the short entry would not.
+        _state.Steps += (target?.StoredBytes ?? 0) >> 10;
         if (current.ModRevision > unchangedSince && !IsAlwaysLeased(target, current))
         {
             _refusal = entry.Unchanged(KvStatus.RangeChanged) with { Version = current.ModRevision };
@@ -56,6 +59,9 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         // No history is dropped before the entry ends. Until then, the restored values need memory beside their old versions.
         long quotaBytes = _state.Limits.EffectiveQuotaBytes;
         bool fits = _putBytes <= Math.Max(0, quotaBytes - _state.UsedBytes) + TransactionCost.PutBytesLimit(_state.Limits);
+
+        // The replaced versions must stay in the history, or the revert could not be reverted, and no watcher would see it.
+        fits &= _historyBytes <= Math.Clamp(quotaBytes - _state.LiveBytes - _growthBytes, 0, _state.Limits.MaxHistoryBytes);
         return Puts > 0 && !_state.HasCapacityFor(_growthBytes) ? entry.Unchanged(KvStatus.QuotaReached)
             : !fits || Puts + Deletes > _state.Limits.MaxRangeKeys ? entry.Unchanged(KvStatus.RangeTooLarge) : null;
     }
@@ -71,6 +77,7 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         QuotaUsageDelta growth = QuotaUsageDelta.Of(bytesBefore, bytesAfter);
         _growthBytes += growth.Bytes + (growth.Keys * KvLimits.VersionOverheadBytes);
         _putBytes += bytesAfter > 0 ? bytesAfter + KvLimits.VersionOverheadBytes : 0;
+        _historyBytes += (bytesBefore > 0 ? bytesBefore + KvLimits.VersionOverheadBytes : 0) + (bytesAfter > 0 ? 0 : KvLimits.TombstoneBytes);
         (Puts, Deletes) = bytesAfter > 0 ? (Puts + 1, Deletes) : (Puts, Deletes + 1);
         for (QuotaTable.QuotaUsageMeter? meter = _state.Quotas.Innermost(key); meter is not null; meter = meter.Outer)
         {

@@ -36,6 +36,9 @@ public sealed class RevertPreview
     /// <summary>The keys that were written after <see cref="To"/>. The command examines each of them.</summary>
     public long Written { get; private set; }
 
+    /// <summary>The size of those keys and their values at <see cref="To"/>. The command compares or copies each of them.</summary>
+    public long WrittenBytes { get; private set; }
+
     /// <summary>The keys that would get their old value back.</summary>
     public long Puts { get; private set; }
 
@@ -60,7 +63,7 @@ public sealed class RevertPreview
 
     private bool Add(KeyVersion? target, KeyVersion current)
     {
-        Written++;
+        (Written, WrittenBytes) = (Written + 1, WrittenBytes + (target?.StoredBytes ?? 0));
         if (RevertCheck.IsReverted(target, current))
         {
             (Puts, Deletes) = target is null ? (Puts, Deletes + 1) : (Puts + 1, Deletes);

@@ -81,6 +81,12 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     public async ValueTask<(RevertResponse? Response, Problem? Problem)> RevertAsync(
         ServiceCallContext call, ReadOnlyMemory<byte> prefix, Moment to, long? unchangedSince)
     {
+        if (call.Guard?.OnceKey is not null && to.Revision is null)
+        {
+            return (null, new Problem(ProblemType.InvalidRequest,
+                "With an Idempotency-Key, 'to' must be a revision, because a retry may find another one for a time. Take it from the preview."));
+        }
+
         (RevertPreview? preview, Problem? problem) = await ScanAsync(call, prefix, to);
 
         // The request may be a retry of a revert that was applied before its target was compacted. Only the state machine knows.
@@ -95,7 +101,8 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             return (null, new Problem(ProblemType.InvalidRequest, $"'unchangedSince' must be at least the revision to return to, which is {revision}."));
         }
 
-        ChangeOutcome outcome = await store.RevertAsync(call, new RevertCommand(prefix, revision, unchangedSince ?? long.MaxValue), preview?.Written ?? 0);
+        RevertCommand command = new(prefix, revision, unchangedSince ?? long.MaxValue);
+        ChangeOutcome outcome = await store.RevertAsync(call, command, preview is null ? 1 : RequestCost.Estimate(preview));
         KvResult result = outcome.Result;
         return outcome.Problem is null
             ? (new RevertResponse(result.Revision, revision, result.Version, result.Deleted, preview?.Leased ?? 0, preview?.LeasedKeys ?? []), null)
@@ -103,8 +110,9 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
             {
                 KvStatus.AlreadyCompacted => problem ?? outcome.Problem,
                 KvStatus.RangeTooLarge => new Problem(ProblemType.RangeTooLarge,
-                    "The revert changes more keys than the setting rangeKeysMax allows, or the store has no space for its values beside their old versions. "
-                    + "Nothing was changed. Revert longer prefixes, one at a time."),
+                    "The revert does not fit, so nothing was changed. Either the history (setting historyPercent) cannot keep the values that it replaces, so "
+                    + "that it could not be undone; or the store has no space for the restored values beside their old versions; or it changes more keys "
+                    + "than the setting rangeKeysMax allows. Revert longer prefixes, one at a time, or delete the unwanted keys."),
                 _ => outcome.Problem,
             });
     }

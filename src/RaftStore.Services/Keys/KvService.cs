@@ -113,9 +113,9 @@ internal sealed class KvService(
     }
 
     /// <summary>Proposes a revert, and waits for its outcome.</summary>
-    /// <param name="keys">The number of keys that the revert will examine, from its preview.</param>
-    public ValueTask<ChangeOutcome> RevertAsync(ServiceCallContext call, RevertCommand command, long keys) =>
-        ProposeAsync(call, command.Encode(), seats: 1 + keys, ranges: 0, hasValues: true, ContinuationThread.ThreadPool);
+    /// <param name="seats">The cost in fair queuing, from the revert's preview.</param>
+    public ValueTask<ChangeOutcome> RevertAsync(ServiceCallContext call, RevertCommand command, long seats) =>
+        ProposeAsync(call, command.Encode(), seats, ranges: 0, hasValues: true, ContinuationThread.ThreadPool);
 
     /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
     /// outcome.</summary>

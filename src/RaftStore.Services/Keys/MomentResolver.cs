@@ -21,7 +21,7 @@ internal static class MomentResolver
         }
 
         (long first, revision) = reader.RevisionsAt(time.ToUnixTimeMilliseconds());
-        if (revision < view.CompactedRevision)
+        if (first < view.CompactedRevision && revision <= view.CompactedRevision)
         {
             string next = reader.TimeAfter(view.CompactedRevision) is > 0 and long nextMs
                 ? $", which lasted until {Moment.Format(DateTimeOffset.FromUnixTimeMilliseconds(nextMs))}" : "";
@@ -37,7 +37,8 @@ internal static class MomentResolver
             _ => "A leader's clock was wrong around then.",
         };
         return first == revision ? null : new Problem(ProblemType.TimeInDoubt,
-            $"{why} At {Moment.Format(time)}, the store was at one of the revisions {first} to {revision}. Choose one with kvctl log, and give it instead.");
+            $"{why} At {Moment.Format(time)}, the store was at one of the revisions {Math.Max(first, view.CompactedRevision)} to {revision}"
+            + $"{(first < view.CompactedRevision ? ", or at a compacted one" : "")}. Choose one with kvctl log, and give it instead.");
     }
 
     /// <summary>Checks that a revision can be read.</summary>

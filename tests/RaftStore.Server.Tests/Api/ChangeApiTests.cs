@@ -190,6 +190,7 @@ public sealed class ChangeApiTests : IAsyncLifetime
         Assert.Equal(await first.EnsureSuccessStatusCode().Content.ReadAsStringAsync(), await retry.Content.ReadAsStringAsync());
         Assert.Contains("The oldest one left", await ProblemAssert.IsAsync(
             ProblemType.Compacted, await SendAsync("POST /v1/revert?prefix=app/", body, idempotencyKey: "other")), StringComparison.Ordinal);
+        await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await SendAsync("POST /v1/revert?prefix=app/", """{"to":"1s"}""", idempotencyKey: "age"));
         Assert.Equal("newer", await DoneAsync("GET /v1/kv/app/k"));
     }
 
