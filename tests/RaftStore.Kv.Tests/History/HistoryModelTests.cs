@@ -93,7 +93,7 @@ public sealed class HistoryModelTests
                 Apply(new GrantLeaseCommand(lease, TtlMs: 60_000).Encode());
                 break;
             default:
-                Apply(CompactCommand.Encode(Math.Min(DrawRevision(), DrawRevision())));
+                Apply(CompactCommand.Encode((View.CompactedRevision + DrawRevision()) / 2));
                 break;
         }
     }
@@ -188,8 +188,8 @@ public sealed class HistoryModelTests
     private void CheckLog()
     {
         using KvReader reader = OpenReader();
-        (string prefix, long since, int maxRevisions, int maxChanges) = (DrawPrefix(), DrawRevision(), _random.Next(1, 8), _random.Next(6));
-        (long until, int minDeletes) = (_random.NextInt64(since, View.Revision + 1), _random.Next(4) == 0 ? 2 : 0);
+        (string prefix, long since, int maxRevisions, int maxChanges) = (DrawPrefix(), DrawRevision(), _random.Next(1, 4), _random.Next(6));
+        (long until, int minDeletes) = (Math.Max(since, View.Revision - _random.Next(4)), _random.Next(4) == 0 ? 2 : 0);
         List<LoggedRevision> logged = [];
         for (long? next = until; next is not null;)
         {
