@@ -60,6 +60,7 @@ internal static class ParseErrors
         if (MistypedOption(parsed) is { } option)
         {
             return command.Name == "get" && RangeHints.TryGetValue(option, out string? list) ? $"get reads one key; {list}"
+                : OptionsOf(command).Contains(option) ? $"the option before {option} needs a value"
                 : $"unknown option '{option}'" + (Suggest(option, OptionsOf(command), command.Name)
                     ?? (command.Name == "put" ? "; if it is a value, put a lone -- before it" : null));
         }

@@ -73,6 +73,7 @@ public sealed class UsageTests
     [InlineData("log p --changes 1001", "--changes")]
     [InlineData("diff p", "--from is missing")]
     [InlineData("revert p", "--to is missing")]
+    [InlineData("revert p --to --yes", "the option before --yes needs a value")]
     [InlineData("revert --to 5", "PREFIX is missing")]
     [InlineData("undo", "did you mean revert?")]
     [InlineData("compact -5")]

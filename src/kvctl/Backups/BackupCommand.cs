@@ -233,9 +233,11 @@ internal sealed class BackupCommand
         "the target holds backups of several clusters. Choose one with --source-cluster: " + string.Join(", ", catalogs.Select(catalog =>
             $"{catalog.Cluster} (last written at {ArchiveFile.Format(catalog.Backups.Concat(catalog.Changes).Max(file => file.Time))})")));
 
-    /// <summary>Parses a time. The time must include a time zone, because guessing the zone could shift the time by hours.</summary>
+    /// <summary>Parses an age or a time. The time must include a time zone, because guessing the zone could shift the time by hours.</summary>
     private static DateTime? ParseTime(string? text) => text is null ? null
-        : Moment.TryParse(text, out Moment? moment) && moment.Fix(DateTimeOffset.UtcNow).Time is { } time ? time.UtcDateTime
+        : Moment.TryParse(text, out Moment? moment) && moment.Age is not null ? moment.Fix(DateTimeOffset.UtcNow).Time?.UtcDateTime
+        : text is [.., 'Z'] or [.., '+' or '-', _, _, ':', _, _]
+            && DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.None, out DateTimeOffset time) ? time.UtcDateTime
         : throw new UsageException($"--time '{text}' is not a time with a zone, such as 2026-03-01T14:05:00Z, or an age, such as 10m");
 
     /// <summary>Reports progress once a second, and stops the work when the user interrupts it.</summary>

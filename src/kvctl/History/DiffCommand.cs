@@ -36,25 +36,25 @@ internal static class DiffCommand
             IAsyncEnumerable<EntryDifference> differences = session.Client.History.DiffAsync(range, Moment.FromRevision(first), options, cancellationToken);
             await (isSummary ? SummarizeAsync(session, differences, first, last)
                 : session.IsJson ? PrintJsonAsync(session, $$"""{"from":{{first}},"to":{{last}}""", differences, !options.KeysOnly)
-                : PrintTextAsync(session, differences, !options.KeysOnly));
+                : PrintTextAsync(session.Io, differences, !options.KeysOnly));
             return ExitCode.Ok;
         });
         return command;
     }
 
     /// <summary>Prints a unified diff, or one line for each key.</summary>
-    public static async Task PrintTextAsync(Session session, IAsyncEnumerable<EntryDifference> differences, bool withValues)
+    public static async Task PrintTextAsync(CommandIo io, IAsyncEnumerable<EntryDifference> differences, bool withValues)
     {
         await foreach (EntryDifference difference in differences)
         {
             if (withValues)
             {
-                DiffPrinter.Print(session.Io, difference.Key.Span, difference.Before?.Value.ToArray(), difference.After?.Value.ToArray());
+                DiffPrinter.Print(io, difference.Key.Span, difference.Before?.Value.ToArray(), difference.After?.Value.ToArray());
             }
             else
             {
                 string kind = difference.Before is null ? "created" : difference.After is null ? "deleted" : "changed";
-                session.Print($"{kind}\t{TerminalEscaper.Line(difference.Key.Span)}\n");
+                io.Output.Write(Encoding.UTF8.GetBytes($"{kind}\t{TerminalEscaper.Line(difference.Key.Span)}\n"));
             }
         }
     }

@@ -30,14 +30,19 @@ internal static class RevertCommand
             {
                 Moment target = Moment.FromRevision(await MomentOption.ResolveAsync(session, to.GetValue(session)!, cancellationToken));
                 RevertResult preview = await session.Client.History.PreviewRevertAsync(bytes, target, cancellationToken);
-                bool isFinal = isDryRun || preview.Puts + preview.Deletes == 0;
-                await ShowAsync(session, bytes, preview, isFinal, cancellationToken);
+                (bool isFinal, bool asks) = (isDryRun || preview.Puts + preview.Deletes == 0, !session.Parsed.GetValue(yes));
+                await ShowAsync(session, bytes, preview, isFinal, asks, cancellationToken);
+                if (preview is { To: <= 1, Deletes: > 0 })
+                {
+                    session.Note("the whole store was still empty at that moment");
+                }
+
                 if (isFinal)
                 {
                     return ExitCode.Ok;
                 }
 
-                if (session.Parsed.GetValue(yes) || await AskAsync(session, $"Revert {word} to revision {preview.To}? {Effects(preview)}.", cancellationToken))
+                if (!asks || await AskAsync(session, $"Revert {word} to revision {preview.To}? {Effects(preview)}.", cancellationToken))
                 {
                     return await RevertAsync(session, bytes, word, preview, cancellationToken);
                 }
@@ -57,7 +62,7 @@ internal static class RevertCommand
     private static string Effects(RevertResult result) => $"{TextFormat.Count(result.Puts, "key")} to restore, {result.Deletes} to delete";
 
     /// <param name="isFinal">True if no revert follows. Then the whole diff is shown.</param>
-    private static async Task ShowAsync(Session session, byte[] prefix, RevertResult preview, bool isFinal, CancellationToken cancellationToken)
+    private static async Task ShowAsync(Session session, byte[] prefix, RevertResult preview, bool isFinal, bool asks, CancellationToken cancellationToken)
     {
         long keys = preview.Puts + preview.Deletes;
         DiffOptions options = new() { To = Moment.FromRevision(preview.To), PageSize = isFinal || preview.Leased > 0 ? ListOptions.MaxPageSize : ShownKeys };
@@ -65,24 +70,39 @@ internal static class RevertCommand
             .DiffAsync(KeyRange.Prefix(prefix), Moment.FromRevision(preview.Revision), options, cancellationToken)
             .Where(change => change is { Before: null or { Lease: 0 }, After: null or { Lease: 0 } })
             .Take((int)Math.Min(keys, isFinal ? int.MaxValue : ShownKeys));
-        if (session.IsJson)
+        if (!session.IsJson)
+        {
+            await PrintTextAsync(session.Io, changes, preview, omitted: isFinal ? 0 : keys - ShownKeys);
+        }
+        else if (isFinal)
         {
             string head = Json.Serialize(RevertOutput.Of(preview), HistoryJson.Default.RevertOutput)[..^1];
-            await (isFinal ? DiffCommand.PrintJsonAsync(session, head, changes, withValues: true) : Task.CompletedTask);
-            return;
+            await DiffCommand.PrintJsonAsync(session, head, changes, withValues: true);
         }
+        else if (asks)
+        {
+            // Standard output is reserved for the JSON result, but nobody should have to answer blind.
+            using MemoryStream text = new();
+            await PrintTextAsync(session.Io with { Output = text }, changes, preview, omitted: keys - ShownKeys);
+            session.Io.Error.Write(Encoding.UTF8.GetString(text.ToArray()));
+        }
+    }
 
-        await DiffCommand.PrintTextAsync(session, changes, withValues: true);
-        session.Print(!isFinal && keys > ShownKeys ? $"and {keys - ShownKeys} more; --dry-run shows all\n" : "");
-        session.Print(keys == 0 ? $"nothing to revert from revision {preview.Revision} to {preview.To}\n"
+    private static async Task PrintTextAsync(CommandIo io, IAsyncEnumerable<EntryDifference> changes, RevertResult preview, long omitted)
+    {
+        await DiffCommand.PrintTextAsync(io, changes, withValues: true);
+        string text = (omitted > 0 ? $"and {omitted} more; --dry-run shows all\n" : "") + (preview.Puts + preview.Deletes == 0
+            ? $"nothing to revert from revision {preview.Revision} to {preview.To}; kvctl log shows when the prefix changed\n"
             : $"from revision {preview.Revision} back to {preview.To}: {Effects(preview)}\n");
         if (preview.Leased > 0)
         {
-            session.Print($"left alone because of a lease: {TextFormat.Count(preview.Leased, "key")}\n");
-            session.Print(string.Concat(preview.LeasedKeys.Select(key => $"    {TerminalEscaper.Line(key.Span)}\n")));
-            long omitted = preview.Leased - preview.LeasedKeys.Count;
-            session.Print(omitted > 0 ? $"    and {omitted} more; kvctl diff --keys-only shows them\n" : "");
+            long unnamed = preview.Leased - preview.LeasedKeys.Count;
+            text += $"left alone because of a lease: {TextFormat.Count(preview.Leased, "key")}\n"
+                + string.Concat(preview.LeasedKeys.Select(key => $"    {TerminalEscaper.Line(key.Span)}\n"))
+                + (unnamed > 0 ? $"    and {unnamed} more; kvctl diff --keys-only shows them\n" : "");
         }
+
+        io.Output.Write(Encoding.UTF8.GetBytes(text));
     }
 
     /// <exception cref="UsageException">The input has ended.</exception>

@@ -38,7 +38,7 @@ internal static class RequestErrors
         }
         else
         {
-            io.Say($"kvctl: {command}: {OutcomeOf(command, failure)}{TerminalEscaper.Line(ReasonOf(failure))}{Advice(failure)}");
+            io.Say($"kvctl: {command}: {OutcomeOf(command, failure)}{TerminalEscaper.Line(ReasonOf(failure))}{Advice(command, failure)}");
         }
 
         return CodeOf(failure);
@@ -94,8 +94,10 @@ internal static class RequestErrors
         return detail.TrimEnd('.') + ".";
     }
 
-    private static string Advice(RaftStoreException failure) => failure switch
+    private static string Advice(string command, RaftStoreException failure) => failure switch
     {
+        { Code: RaftStoreErrorCode.Compacted or RaftStoreErrorCode.TimeInDoubt } when command == "log" =>
+            " Without --since and --until, the log shows all that is left.",
         { Code: RaftStoreErrorCode.WrongCluster, Status: not null } => " Correct --endpoints or --cluster-id.",
         { Code: RaftStoreErrorCode.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
         _ when IsCertificateExpired(failure) => " " + RenewCertificate,

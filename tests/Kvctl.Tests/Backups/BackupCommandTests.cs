@@ -24,6 +24,7 @@ public sealed class BackupCommandTests : IDisposable
     [InlineData("--time 2026-03-01T00:00:03.5Z", "restored revision 3 of")]
     [InlineData("--time 2026-03-01T01:00:03.123456789+01:00", "restored revision 3 of")]
     [InlineData("--time 2030-01-01T00:00:00Z", "restored revision 11 of")]
+    [InlineData("--time 2030-01-01T00:00Z", "restored revision 11 of")]
     public async Task Restore_PointInARange_RestoresThatRevision(string options, string expected)
     {
         WriteTwoRanges();
@@ -40,6 +41,7 @@ public sealed class BackupCommandTests : IDisposable
     [InlineData("--backup 0000000000000001-20260301T000001.000Z.snap", 1, "gap after revision 6")]
     [InlineData("--revision 12", 1, "revision 12 was not archived")]
     [InlineData("--time 2020-01-01T00:00:00Z", 1, "no verified backup at or before")]
+    [InlineData("--time 9000d", 1, "no verified backup at or before")]
     [InlineData("--time 2026-03-01T00:00:03", 2, "not a time with a zone")]
     [InlineData("--revision 3 --time 2026-03-01T00:00:03Z", 2, "not both")]
     [InlineData("--source-cluster 00000000000000cd", 1, "holds no backups of cluster")]

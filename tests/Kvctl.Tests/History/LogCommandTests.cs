@@ -51,6 +51,16 @@ public sealed class LogCommandTests
     }
 
     [Fact]
+    public async Task Log_SinceIsCompacted_SaysHowToSeeWhatIsLeft()
+    {
+        using var server = new ScriptedServer(_ => Reply.Problem(410, "compacted", null));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "log", "--since", "1h");
+
+        Assert.Equal((2, "kvctl: log: D. Without --since and --until, the log shows all that is left.\n"), (ran.Code, ran.Error));
+    }
+
+    [Fact]
     public async Task Log_Json_HasTimesAndAuthors()
     {
         using ScriptedServer server = Serve(Revisions);

@@ -60,13 +60,32 @@ public sealed class RevertCommandTests
     }
 
     [Fact]
+    public async Task Revert_JsonWithoutYes_ShowsThePreviewOnStandardError()
+    {
+        using ScriptedServer server = Serve(_ => Done);
+
+        Shell.Ran ran = await RunAsync(server, "y\n", "-o", "json");
+
+        Assert.Equal(15, (int)JsonNode.Parse(ran.Text)!["revision"]!);
+        Assert.Matches(@"(?s)\+\+\+ p/k10\n.*p/held.*\[y/N\]", ran.Error);
+    }
+
+    [Fact]
     public async Task Revert_NothingDiffers_DoesNotAsk()
     {
         using var server = new ScriptedServer(_ => Of(new RevertResponse(9, 4, 0, 0, 0, [])));
 
         Shell.Ran ran = await RunAsync(server, "");
 
-        Assert.Equal((0, "nothing to revert from revision 9 to 4\n", ""), (ran.Code, ran.Text, ran.Error));
+        Assert.Equal((0, "nothing to revert from revision 9 to 4; kvctl log shows when the prefix changed\n", ""), (ran.Code, ran.Text, ran.Error));
+    }
+
+    [Fact]
+    public async Task Revert_ToBeforeTheFirstWrite_SaysThatTheStoreWasEmpty()
+    {
+        using var server = new ScriptedServer(_ => Of(new RevertResponse(9, 1, 0, 3, 0, [])));
+
+        Assert.Contains("still empty", (await RunAsync(server, "", "--yes", "-o", "json")).Error, StringComparison.Ordinal);
     }
 
     [Theory]
