@@ -224,7 +224,6 @@ public sealed class BrowserTests
         await deletion.GetByRole(AriaRole.Button, new() { Name = "Diff" }).ClickAsync();
         await browser.Button("Next keys").ClickAsync();
         await Expect(deletion.Locator("pre").First).ToHaveTextAsync("name 119");
-        await browser.CheckLooksAsync("changes");
 
         await deletion.GetByRole(AriaRole.Link, new() { Name = "Undo" }).ClickAsync();
         await Expect(browser.Card("Preview")).ToContainTextAsync(new Regex("old value120 keysAre deleted0 keysAre left alone1 key.*app/user-online"));
@@ -293,6 +292,9 @@ public sealed class BrowserTests
         await Expect(rows.First).ToContainTextAsync("in doubt");
         await Expect(browser.Card("Changes")).ToContainTextAsync("The leader's clock disagreed");
         await browser.Page.UnrouteAllAsync(new() { Behavior = UnrouteBehavior.IgnoreErrors });
+        await browser.Button("Diff").First.ClickAsync();
+        await Expect(rows.First.Locator("ins")).ToHaveTextAsync("2");
+        await browser.CheckLooksAsync("changes");
     }
 
     [Fact]
