@@ -28,15 +28,20 @@ internal static class FileImportCommand
         // A plain import of ndjson skips the comparison. So it needs neither memory for the whole file nor permission to read.
         ImportPlan plan = options is { Format: FileFormat.Ndjson, IsDryRun: false, Prunes: false } || file.Count == 0
             ? new(file.Puts, file.Count, Deletes: 0, Unchanged: null) : await CompareAsync(session, file, options, cancellationToken);
-        if (options.IsDryRun)
+        if (options.IsDryRun || !plan.IsAtomic)
         {
-            Preview(session, plan);
-            return ExitCode.Ok;
+            await CheckSizesAsync(session, plan, cancellationToken);
         }
 
         if (options.Format == FileFormat.Ndjson && file.Count > 0)
         {
-            await BumpIfEmptyAsync(session, cancellationToken);
+            await BumpIfMigratingAsync(session, file, options.IsDryRun, cancellationToken);
+        }
+
+        if (options.IsDryRun)
+        {
+            Preview(session, plan);
+            return ExitCode.Ok;
         }
 
         ImportWriter writer = new(session, plan, file.Prefix);
@@ -60,9 +65,9 @@ internal static class FileImportCommand
             puts[put.Key] = put;
         }
 
-        KeyRange range = options.Prunes ? KeyRange.Prefix(file.Prefix) : KeyRange.Between(puts.Keys.Min(), KeyRange.Only(puts.Keys.Max()).End);
+        KeyRange range = options.Prunes ? KeyRange.Prefix(file.Prefix) : file.FindBounds();
         List<ImportChange> deletes = [];
-        (long unchanged, long leased) = (0, 0);
+        (long unchanged, long leased, long detached) = (0, 0, 0);
         await foreach (StoreEntry stored in session.Client.ListPagesAsync(range, options: null, cancellationToken).SelectMany(page => page.Entries))
         {
             StoreEntry? before = options.IsDryRun ? stored : null;
@@ -75,6 +80,10 @@ internal static class FileImportCommand
                 else
                 {
                     puts[put.Key] = put with { Before = before };
+                    if (stored.Lease != 0 && ++detached <= LeasedKeysShown)
+                    {
+                        session.Note($"warning: '{TerminalEscaper.Line(stored.Key.Span)}' has a lease; the import makes it permanent");
+                    }
                 }
             }
             else if (options.Prunes && stored.Lease == 0)
@@ -87,13 +96,36 @@ internal static class FileImportCommand
             }
         }
 
-        if (leased > LeasedKeysShown)
+        if (Math.Max(leased, detached) > LeasedKeysShown)
         {
-            session.Note($"in all, {leased} keys have a lease and are not pruned");
+            session.Note($"keys with a lease, in all: {leased} not pruned, {detached} made permanent");
         }
 
         // The deletes come last, so an import that stops halfway has not removed a renamed key before writing its new name.
         return new([.. puts.Values.OrderBy(put => put.Key), .. deletes], puts.Count, deletes.Count, unchanged);
+    }
+
+    /// <summary>Finds a key or a value that the cluster would refuse, so that the import does not stop halfway.</summary>
+    private static async Task CheckSizesAsync(Session session, ImportPlan plan, CancellationToken cancellationToken)
+    {
+        ClusterSettings settings;
+        try
+        {
+            settings = await session.Client.Maintenance.SettingsAsync(cancellationToken: cancellationToken);
+        }
+        catch (RaftStoreException refused) when (refused.Status is 403 or 404)
+        {
+            // An account may import without permission to read the settings.
+            return;
+        }
+
+        long Limit(string name) => long.TryParse(settings[name], CultureInfo.InvariantCulture, out long bytes) ? bytes : long.MaxValue;
+        (long maxKeyBytes, long maxValueBytes) = (Limit("keyBytesMax"), Limit("valueBytesMax"));
+        if (plan.Changes.FirstOrDefault(change => change.Value is { } value && (change.Key.Length > maxKeyBytes || value.Length > maxValueBytes)) is { } large)
+        {
+            string limit = large.Key.Length > maxKeyBytes ? $"keyBytesMax, {maxKeyBytes}" : $"valueBytesMax, {maxValueBytes}";
+            throw new UsageException($"'{TerminalEscaper.Line(large.Key.Span)}' exceeds the setting {limit} bytes. Leave it out, or see kvctl settings set");
+        }
     }
 
     private static void Preview(Session session, ImportPlan plan)
@@ -121,25 +153,41 @@ internal static class FileImportCommand
     private static string Summarize(ImportPlan plan, string verb) =>
         TextFormat.Count(plan.Puts, "key") + (plan.Deletes > 0 ? $", {verb} {plan.Deletes}" : "") + (plan.Unchanged > 0 ? $", {plan.Unchanged} unchanged" : "");
 
-    /// <summary>Raises the store's revision if the store is empty. An import into an empty store is treated as a migration. After a migration, clients may
-    /// still hold revision numbers from the old store. A non-empty store is left unchanged, because raising the revision would compact its history.</summary>
-    private static async Task BumpIfEmptyAsync(Session session, CancellationToken cancellationToken)
+    /// <summary>Raises the store's revision if the import is a migration, because clients may still hold revision numbers from the old store. That compacts
+    /// all history. So the import is no migration if the store has keys, or if it had keys where the file's go: somebody may need to revert their deletion.
+    /// A trial write elsewhere does not count.</summary>
+    private static async Task BumpIfMigratingAsync(Session session, ImportFile file, bool isDryRun, CancellationToken cancellationToken)
     {
-        string reason = "the store has keys already";
+        RaftStoreClient client = session.Client;
+        string reason;
         try
         {
             ListOptions one = new() { PageSize = 1, KeysOnly = true };
-            if ((await session.Client.ListPageAsync(KeyRange.All, one, cancellationToken: cancellationToken)).Entries.Count == 0)
+            if ((await client.ListPageAsync(KeyRange.All, one, cancellationToken: cancellationToken)).Entries.Count > 0)
             {
-                await session.Client.Maintenance.BumpRevisionAsync(aboveRevision: 0, cancellationToken);
+                reason = "the store has keys already";
+            }
+            else if (await client.History
+                .LogAsync(file.Prefix is [] ? file.FindBounds() : KeyRange.Prefix(file.Prefix), new LogOptions { PageSize = 1 }, cancellationToken)
+                .AnyAsync(cancellationToken))
+            {
+                reason = "that would compact the history of deleted keys, which kvctl log shows and kvctl revert can restore";
+            }
+            else
+            {
+                session.Note(isDryRun ? "the store has no keys, so the import would first raise its revision, and compact all earlier ones"
+                    : $"revisions continue from {await client.Maintenance.BumpRevisionAsync(0, cancellationToken)}, and all earlier ones are compacted");
                 return;
             }
         }
         catch (RaftStoreException refused) when (refused.Status is 403 or 404)
         {
-            reason = refused.Detail?.TrimEnd('.') ?? "the server cannot do it";
+            reason = refused.Status == 403 ? "this account may not raise it" : "the server cannot do it";
         }
 
-        session.Note($"the revision is not raised ({reason}). Restart any clients that move here from another store");
+        if (!isDryRun)
+        {
+            session.Note($"the revision is not raised ({reason}). Restart any clients that move here from another store");
+        }
     }
 }

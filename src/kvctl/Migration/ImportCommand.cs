@@ -10,7 +10,7 @@ internal static class ImportCommand
         "Writes the keys and values of a file. Existing keys are replaced; others stay, unless you give --prune. A malformed file changes nothing. Up to 128 "
         + "changes and 4 MiB are applied atomically, as one revision. If a larger import stops halfway, run it again.\n\n"
         + "An import of ndjson into a store without keys, and every import from etcd, first raises the revision and compacts all history, so that migrated "
-        + "clients read everything again.\n\n"
+        + "clients read everything again. A file does not do that if the history has deleted keys where the file's keys go.\n\n"
         + "Example: kvctl import appsettings.json --format json --prefix config/web/ --prune --dry-run";
 
     public static Command Create()
@@ -21,8 +21,8 @@ internal static class ImportCommand
             + "such as appsettings.json. consul: the output of consul kv export.",
             FileFormat.Ndjson, FileFormat.Json, FileFormat.Consul);
         Option<string> prefix = SharedOptions.Text("--prefix", "P", "",
-            "Put the file's keys under this prefix. Keys of ndjson and consul files that already begin with it keep their names. With --from-etcd: copy "
-            + "only the keys that begin with this.");
+            "Put the file's keys under this prefix; a missing / is added. Keys of ndjson and consul files that already begin with it keep their names. "
+            + "With --from-etcd: copy only the keys that begin with this.");
         var dryRun = new Option<bool>("--dry-run") { Description = "Show the changes as a diff, and write nothing." };
         var prune = new Option<bool>("--prune") { Description = "Delete the keys under --prefix that the file does not have. Keys with a lease stay." };
         var etcd = new Option<string?>("--from-etcd")

@@ -12,18 +12,31 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
 {
     private const long ProgressPeriodMs = 2000;
 
+    /// <summary>The range from the lowest key to the highest. This reads the file again, which must have a key.</summary>
+    public KeyRange FindBounds()
+    {
+        (ByteSequence low, ByteSequence high) = (default, default);
+        foreach (ByteSequence key in Puts.Select(put => put.Key))
+        {
+            (low, high) = (low.IsEmpty || key < low ? key : low, key > high ? key : high);
+        }
+
+        return KeyRange.Between(low, KeyRange.Only(high).End);
+    }
+
     /// <param name="input">A seekable stream, which must stay open while <see cref="Puts"/> is used.</param>
     /// <exception cref="UsageException">The file is malformed, or does not go with the prefix.</exception>
     public static ImportFile Read(Session session, Stream input, FileImportOptions options, CancellationToken cancellationToken)
     {
         IEnumerable<ImportChange> puts = Parse(session, input, options, cancellationToken);
+        byte[] folder = FileFormat.AsFolder(session, options.Prefix);
         (long count, long inside, int longestKeyBytes) = (0, 0, 0);
         (ReadOnlyMemory<byte> common, ByteSequence outside) = (default, default);
         long nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
         foreach (ByteSequence key in puts.Select(put => put.Key))
         {
             common = count++ == 0 ? key.Memory : common[..common.Span.CommonPrefixLength(key.Span)];
-            (inside, outside) = key.Span.StartsWith(options.Prefix) ? (inside + 1, outside) : (inside, key);
+            (inside, outside) = key.Span.StartsWith(folder) ? (inside + 1, outside) : (inside, key);
             longestKeyBytes = Math.Max(longestKeyBytes, key.Length);
             if (Environment.TickCount64 >= nextProgressMs)
             {
@@ -32,7 +45,7 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
             }
         }
 
-        if (options.Prefix is [])
+        if (folder is [])
         {
             return new(puts, count, common[..(common.Span.LastIndexOf((byte)'/') + 1)].ToArray());
         }
@@ -40,12 +53,11 @@ internal sealed record ImportFile(IEnumerable<ImportChange> Puts, long Count, by
         // An export in these formats has full keys. Importing it to the same prefix must not add the prefix a second time.
         if (options.Format != FileFormat.Json && inside > 0)
         {
-            return inside == count ? new(puts, count, options.Prefix) : throw new UsageException(
+            return inside == count ? new(puts, count, folder) : throw new UsageException(
                 $"some keys of {options.What} begin with --prefix, but '{TerminalEscaper.Line(outside.Span)}' does not. "
                 + "Leave out --prefix, or export only the keys that you want");
         }
 
-        byte[] folder = FileFormat.AsFolder(session, options.Prefix);
         return folder.Length + longestKeyBytes > Kv.HardLimits.MaxKeyBytes
             ? throw new UsageException($"with --prefix, a key of {options.What} is longer than {Kv.HardLimits.MaxKeyBytes >> 10} KiB")
             : new(puts.Select(put => put with { Key = (byte[])[.. folder, .. put.Key.Span] }), count, folder);

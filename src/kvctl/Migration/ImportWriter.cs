@@ -38,7 +38,8 @@ internal sealed class ImportWriter(Session session, ImportPlan plan, byte[] pref
 
                 if (Revision is null && !plan.IsAtomic)
                 {
-                    session.Note($"to undo it, run: kvctl revert {TextFormat.ShellWord(Encoding.UTF8.GetString(prefix))} --to {revision - 1}");
+                    string scope = prefix is [] ? "every other later change in the whole store" : "the prefix's later changes";
+                    session.Note($"to undo it and {scope}, run: kvctl revert {TextFormat.ShellWord(Encoding.UTF8.GetString(prefix))} --to {revision - 1}");
                 }
 
                 (Revision, _written) = (revision, _written + batch.Count);
@@ -51,7 +52,8 @@ internal sealed class ImportWriter(Session session, ImportPlan plan, byte[] pref
         }
         catch (Exception e) when (!plan.IsAtomic && e is RaftStoreException or OperationCanceledException or UsageException)
         {
-            session.Note($"stopped after {Progress}, for the following reason; run the same command again to import the rest");
+            string advice = e is RaftStoreException { IsTransient: false } or UsageException ? "correct it, and then run" : "run";
+            session.Note($"stopped after {Progress}, for the following reason; {advice} the same command again to import the rest");
             throw;
         }
 

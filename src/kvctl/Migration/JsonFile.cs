@@ -29,6 +29,11 @@ internal sealed class JsonFile : IDisposable
         bytes = bytes is [0xFF, 0xFE, ..] ? Encoding.Convert(Encoding.Unicode, Encoding.UTF8, bytes) : bytes;
         _text = bytes.AsMemory(bytes.AsSpan().StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0);
         _what = what;
+        if (_text.Span.Trim(" \t\r\n"u8).IsEmpty)
+        {
+            throw new UsageException($"{what} is empty");
+        }
+
         try
         {
             _document = JsonDocument.Parse(_text, new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true, MaxDepth = MaxDepth });

@@ -1,3 +1,4 @@
+using System.Text.Unicode;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
@@ -25,29 +26,40 @@ internal static class NdjsonFormat
                 continue;
             }
 
-            ImportChange? put = Parse(line);
-            string? fault = put is not null ? put.Fault
-                : line.Contains(Substitute) ? "is not UTF-8 text"
-                : "is not a JSON object with \"key\" and \"value\"; for another kind of file, use --format json or --format consul";
+            (ImportChange? put, string? fault) = Parse(line);
+            fault = line.Contains(Substitute) ? "is not UTF-8 text" : fault ?? put!.Fault;
             yield return fault is null ? put! : throw new UsageException($"line {number} of {what} {fault}");
         }
     }
 
-    private static ImportChange? Parse(string line)
+    /// <returns>The put, or else what is wrong with the line.</returns>
+    private static (ImportChange? Put, string? Fault) Parse(string line)
     {
         try
         {
             using var document = JsonDocument.Parse(line);
             JsonElement item = document.RootElement;
-            bool isText = item.TryGetProperty("encoding", out JsonElement encoding) && encoding.GetString() == "utf8";
             JsonElement key = item.GetProperty("key");
             JsonElement value = item.GetProperty("value");
-            return isText ? new(Encoding.UTF8.GetBytes(key.GetString()!), Encoding.UTF8.GetBytes(value.GetString()!))
-                : new(key.GetBytesFromBase64(), value.GetBytesFromBase64());
+            return (item.TryGetProperty("encoding", out JsonElement encoding) ? encoding.GetString() : null) switch
+            {
+                "utf8" => (new ImportChange(Encoding.UTF8.GetBytes(key.GetString()!), Encoding.UTF8.GetBytes(value.GetString()!)), null),
+                "base64" => (new ImportChange(key.GetBytesFromBase64(), value.GetBytesFromBase64()), null),
+
+                // The HTTP API's items have no encoding, and are base64. But a handwritten key such as "name" is valid base64 too, and decodes to garbage.
+                null when item.TryGetProperty("modRevision", out _) || Utf8.IsValid(key.GetBytesFromBase64()) =>
+                    (new ImportChange(key.GetBytesFromBase64(), value.GetBytesFromBase64()), null),
+                null => (null, "needs an \"encoding\": \"utf8\" for plain text, or \"base64\""),
+                _ => (null, "has an unknown \"encoding\"; use \"utf8\" or \"base64\""),
+            };
         }
-        catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException or FormatException or ArgumentNullException)
+        catch (FormatException)
         {
-            return null;
+            return (null, "has a key or a value that is not base64; for plain text, add \"encoding\":\"utf8\"");
+        }
+        catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException or ArgumentNullException)
+        {
+            return (null, "is not a JSON object with \"key\" and \"value\"; for another kind of file, use --format json or --format consul");
         }
     }
 }

@@ -159,6 +159,58 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     }
 
     [Fact]
+    public async Task Import_OversizedValueInALaterBatch_WritesNothing()
+    {
+        Dictionary<string, string> settings = Enumerable.Range(0, 128).ToDictionary(key => $"k{key}", _ => "1");
+        settings["large"] = new string('v', (1536 << 10) + 1);
+
+        Shell.Ran ran = await store.ImportAsync(JsonSerializer.Serialize(settings), "json", "--prefix", _prefix);
+
+        Assert.Contains($"'{_prefix}large' exceeds the setting valueBytesMax", ran.Error, StringComparison.Ordinal);
+        Assert.Empty(await store.ListAsync(_prefix));
+    }
+
+    [Fact]
+    public async Task Import_PrefixWithoutASlash_PrunesNoSibling()
+    {
+        await store.Client.Txn().Put(_prefix + "web/a", "1").Put(_prefix + "web/b", "1").Put(_prefix + "webhooks/x", "1").CommitAsync();
+
+        await store.ImportAsync($$"""[{"key":"{{_prefix}}web/a","value":"Mg=="}]""", "consul", "--prefix", _prefix + "web", "--prune");
+
+        Assert.Equal(["web/a=2", "webhooks/x=1"], await store.ListAsync(_prefix));
+    }
+
+    [Fact]
+    public async Task Import_OverAKeyWithALease_Warns()
+    {
+        await store.Client.Txn().Put(_prefix + "a", "1", TimeSpan.FromHours(1)).CommitAsync();
+
+        Shell.Ran ran = await store.ImportAsync("""{"a":2}""", "json", "--prefix", _prefix, "--dry-run");
+
+        Assert.Contains($"'{_prefix}a' has a lease; the import makes it permanent", ran.Error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("cfg/deleted", "cfg/a", false)]
+    [InlineData("a", "a", false)]
+    [InlineData("trial", "a", true)]
+    public async Task Import_IntoAnEmptiedStore_CompactsOnlyUnrelatedHistory(string deleted, string imported, bool isRaised)
+    {
+        await using ImportStore own = new();
+        await own.InitializeAsync();
+        await own.Client.PutAsync(deleted, "1");
+        long before = (await own.Client.Txn().Delete(deleted).Delete("other").CommitAsync()).Revision;
+        string line = $$"""{"key":"{{imported}}","value":"2","encoding":"utf8"}""";
+
+        Shell.Ran preview = await own.ImportAsync(line, "ndjson", "--dry-run");
+        Assert.Equal((isRaised, before), (preview.Error.Contains("would first raise", StringComparison.Ordinal), await own.RevisionAsync()));
+        Shell.Ran ran = await own.ImportAsync(line, "ndjson");
+
+        Assert.Contains(isRaised ? "all earlier ones are compacted" : "the revision is not raised", ran.Error, StringComparison.Ordinal);
+        Assert.Equal(isRaised ? 2 : 0, (await own.RunAsync("get", deleted, "--at", $"{before - 1}")).Code);
+    }
+
+    [Fact]
     public async Task Import_NdjsonExportOfThePrefix_KeepsItsNames()
     {
         await store.Client.Txn().Put(_prefix + "a", "1").Put(_prefix + "b", "1").CommitAsync();

@@ -43,7 +43,7 @@ public sealed class ImportCommandTests
 
         Assert.Equal((0, "imported 2 keys\n"), (ran.Code, ran.Text));
         Assert.Contains("the revision is not raised (the store has keys already)", ran.Error, StringComparison.Ordinal);
-        Assert.Equal(["1", "2"], server.Requests.Skip(1).Select(request => request.BodyText));
+        Assert.Equal(["1", "2"], server.Requests.Where(request => request.Method != "GET").Select(request => request.BodyText));
     }
 
     [Fact]

@@ -12,7 +12,7 @@ public sealed class ImportInputTests
     [Theory]
     [InlineData("json", "{\n  \"a\": 1\n  \"b\": 2}", "line 3, column 3 of standard input is not valid JSON")]
     [InlineData("json", "{\"a\":tru,\"password\":1}", "is not valid JSON: expected true, false, null or a quoted string\n")]
-    [InlineData("json", "", "line 1, column 1 of standard input is not valid JSON")]
+    [InlineData("json", "", "standard input is empty")]
     [InlineData("json", " []", "line 1, column 2 of standard input is not a JSON object")]
     [InlineData("json", "{\"a\":{\"b\":1},\n\"A:B\":2}", "line 2, column 7 of standard input sets 'A:B' a second time")]
     [InlineData("json", "{\"text/html\":1}", "column 14 of standard input has the name 'text/html'")]
@@ -27,6 +27,9 @@ public sealed class ImportInputTests
     [InlineData("ndjson", Line + Line + Line + "{", "line 4 of standard input is not a JSON object")]
     [InlineData("ndjson", Line + "{\"key\":\"\u00ff\",\"value\":\"\",\"encoding\":\"utf8\"}", "line 2 of standard input is not UTF-8")]
     [InlineData("ndjson", Line + "{\"key\":\"\",\"value\":\"\"}", "line 2 of standard input has an empty key")]
+    [InlineData("ndjson", """{"key":"name","value":"test"}""", "needs an \"encoding\"")]
+    [InlineData("ndjson", """{"key":"name","value":"test","encoding":"utf-8"}""", "has an unknown \"encoding\"")]
+    [InlineData("ndjson", """{"key":"cfg/x","value":"hello"}""", "is not base64; for plain text, add")]
     public Task Import_MalformedFile_NamesThePositionAndSendsNothing(string format, string latin1, string message) =>
         AssertRefusedAsync(latin1, ["-", "--format", format], message);
 
@@ -57,13 +60,13 @@ public sealed class ImportInputTests
     public async Task Import_SecondBatchIsRefused_SaysHowFarItCameAndHowToUndoIt()
     {
         using var server = new ScriptedServer((request, before) => request.Method == "GET" ? Reply.Problem(403, "permission-denied", null)
-            : before == 1 ? Reply.Json(200, """{"revision":8,"version":1}""") : Reply.Problem(413, "value-too-large", "not-applied"));
+            : before == 2 ? Reply.Json(200, """{"revision":8,"version":1}""") : Reply.Problem(413, "value-too-large", "not-applied"));
 
         Shell.Ran ran = await ImportAsync(server, Encoding.UTF8.GetBytes(Line + Line), "-");
 
         Assert.Equal(2, ran.Code);
         Assert.Contains("kvctl revert a/ --to 7", ran.Error, StringComparison.Ordinal);
-        Assert.Contains("stopped after 1 of 2 changes", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("stopped after 1 of 2 changes, for the following reason; correct it", ran.Error, StringComparison.Ordinal);
     }
 
     [Fact]
