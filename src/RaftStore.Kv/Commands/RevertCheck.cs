@@ -66,11 +66,14 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
             : !fits || Puts + Deletes > _state.Limits.MaxRangeKeys ? entry.Unchanged(KvStatus.RangeTooLarge) : null;
     }
 
-    /// <summary>True if a key has a lease in every version that matters. Such a key cannot alter the revert, and a prefix with registrations would otherwise
-    /// never stand still.</summary>
-    private bool IsAlwaysLeased(KeyVersion? target, KeyVersion current) => target is not { Stamp.Lease: 0 }
-        && (current.IsTombstone ? _state.Versions[current.DeletedAddress] : current).Stamp.Lease != 0
-        && _state.Versions.Find(current.Key, ChangeId.EndOf(unchangedSince)) is not { IsTombstone: false, Stamp.Lease: 0 };
+    /// <summary>True if a change is that of a key with a lease, which the revert leaves alone both at the preview and now. Otherwise a prefix with
+    /// registrations would never stand still.</summary>
+    private bool IsAlwaysLeased(KeyVersion? target, KeyVersion current)
+    {
+        KeyVersion? previewed = _state.Versions.Find(current.Key, ChangeId.EndOf(unchangedSince)) is { IsTombstone: false } live ? live : null;
+        return (current.IsTombstone ? _state.Versions[current.DeletedAddress] : current).Stamp.Lease != 0 && previewed is not { Stamp.Lease: 0 }
+            && (target is not { Stamp.Lease: 0 } || (previewed is not null && !current.IsTombstone));
+    }
 
     private void Count(ReadOnlySpan<byte> key, int bytesBefore, int bytesAfter)
     {

@@ -112,7 +112,7 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
             return true;
         };
 
-        for (DiffScan scan = new(state.Versions, Range, To, revision); !scan.IsOver; changes.Clear())
+        for (DiffScan scan = new(state.Versions, Range, To, revision); !scan.IsOver && check.Puts + check.Deletes > 0; changes.Clear())
         {
             scan.VisitBatch(collect, RangeScan.KeysPerStep / 4);
             yield return null;

@@ -36,7 +36,10 @@ public sealed class RevertPreview
     /// <summary>The keys that were written after <see cref="To"/>. The command examines each of them.</summary>
     public long Written { get; private set; }
 
-    /// <summary>The size of those keys and their values at <see cref="To"/>. The command compares or copies each of them.</summary>
+    /// <summary>The command's work, in written keys. Passing an unchanged key takes about an eighth as long as writing one.</summary>
+    public long Cost => Written + ((_scan.Examined - Written) / 8);
+
+    /// <summary>The size of the written keys and their values at <see cref="To"/>. The command compares or copies each of them.</summary>
     public long WrittenBytes { get; private set; }
 
     /// <summary>The keys that would get their old value back.</summary>

@@ -34,6 +34,9 @@ public readonly record struct Author(AuthorKind Kind, string Name);
 /// <summary>Finds the times and authors of revisions, and the revision of a time.</summary>
 public static class Timeline
 {
+    /// <inheritdoc cref="ClockHistory.ToleranceMs"/>
+    public const long ToleranceMs = ClockHistory.ToleranceMs;
+
     /// <summary>Names the author of a change, even if the account has been deleted.</summary>
     public static Author AuthorOf(this KvView view, Attribution change) => change.IsKnown ? view.AuthorOf(change.Account) : new(AuthorKind.Unknown, "unknown");
 
@@ -62,7 +65,7 @@ public static class Timeline
     {
         (KvView view, VersionStore store) = (reader.View, reader.Store);
         (ClockView clock, long dropped) = (view.Table<ClockView>(), view.Summary.DroppedRevision);
-        ClockBounds bounds = clock.History.Locate(timeMs);
+        ClockBounds bounds = clock.History.Locate(timeMs, view.ClusterTimeMs);
         using StoreLock.LockScope scope = store.EnterRead(ChangeId.EndOf(dropped));
         return (Find(bounds.MinClusterMs), Find(bounds.MaxClusterMs));
 

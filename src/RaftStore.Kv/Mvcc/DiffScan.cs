@@ -22,6 +22,9 @@ internal sealed class DiffScan(VersionStore store, KeyRange range, long older, l
     /// <summary>True once the scan has reached the end of the range.</summary>
     internal bool IsOver { get; private set; }
 
+    /// <summary>The keys examined so far. That includes the unchanged keys of every leaf that has a changed one.</summary>
+    internal long Examined { get; private set; }
+
     /// <summary>True if a key exists at only one of the two revisions, or has different values.</summary>
     internal static bool Differs(KeyVersion? older, KeyVersion newer) => older is not { } old ? !newer.IsTombstone
         : newer.IsTombstone || old.StoredBytes != newer.StoredBytes || old.AsSpan().CompareValueTo(newer.Value) != 0;
@@ -71,7 +74,7 @@ internal sealed class DiffScan(VersionStore store, KeyRange range, long older, l
         IndexCursor afterOlder = store.Index.SeekFrom(at, key, _older);
         IndexCursor afterNewer = store.Index.SeekFrom(afterOlder, key, _newer);
         at = store.Index.SeekFrom(afterNewer, key, ChangeId.Latest);
-        bytes += key.Length;
+        (bytes, Examined) = (bytes + key.Length, Examined + 1);
         if (afterNewer == afterOlder)
         {
             return true;

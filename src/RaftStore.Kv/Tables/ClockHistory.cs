@@ -83,7 +83,8 @@ internal sealed class ClockHistory
     }
 
     /// <summary>Bounds a time of day, by every clock that may have been right at that time.</summary>
-    internal ClockBounds Locate(long timeMs)
+    /// <param name="lastClusterMs">The cluster time of the last applied entry.</param>
+    internal ClockBounds Locate(long timeMs, long lastClusterMs)
     {
         if (Periods.IsEmpty)
         {
@@ -101,7 +102,7 @@ internal sealed class ClockHistory
         long lastRevision = after < 0 ? long.MaxValue : Periods[before + 1].FirstRevision - 1;
         if (before >= 0 && timeMs - Periods[before].OffsetMs is var clusterMs && (after <= before + 1 || clusterMs < Periods[before + 1].ClusterTimeMs))
         {
-            return new ClockBounds(clusterMs, clusterMs, 1, lastRevision);
+            return new ClockBounds(after < 0 ? EarliestIfBehind(timeMs, clusterMs, lastClusterMs) : clusterMs, clusterMs, 1, lastRevision);
         }
 
         long[] candidates = [.. Periods[Math.Max(before, 0)..(after + 1)].Select(period => timeMs - period.OffsetMs)];
@@ -114,6 +115,30 @@ internal sealed class ClockHistory
         return before < 0 && candidates.Min() < Periods[0].ClusterTimeMs
             ? new ClockBounds(long.MinValue, Math.Max(maxClusterMs, Periods[0].ClusterTimeMs), 1, maxRevision)
             : new ClockBounds(candidates.Min(), maxClusterMs, lastRevision, maxRevision);
+    }
+
+    /// <summary>If the newest clock contradicts the one before it, and no earlier clock confirms it, it may be the one that is behind. That matters for a time
+    /// which the earlier clock has shown, or which the newest one has not reached.</summary>
+    /// <param name="clusterMs">The cluster time of <paramref name="timeMs"/> by the newest clock.</param>
+    /// <returns>The earliest cluster time that the time may mean.</returns>
+    private long EarliestIfBehind(long timeMs, long clusterMs, long lastClusterMs)
+    {
+        int last = Periods.Length - 1;
+        int witness = last == 0 ? -1 : Array.LastIndexOf(Doubts, false, last - 1);
+        long earliestMs = clusterMs;
+        for (int i = witness + 1; i < last; i++)
+        {
+            long errorMs = Periods[i].OffsetMs - Periods[last].OffsetMs;
+            bool isConfirmed = witness >= 0 && Periods[last].OffsetMs - Periods[witness].OffsetMs < errorMs / 2;
+            if (errorMs > ToleranceMs && !isConfirmed && Periods[i].TimeMs <= timeMs)
+            {
+                // The pause at the election is unknown. Allow for one that is as long as the error.
+                earliestMs = Math.Min(earliestMs, clusterMs - errorMs < Periods[i + 1].ClusterTimeMs ? clusterMs - errorMs
+                    : clusterMs > lastClusterMs ? Math.Max(Periods[last].ClusterTimeMs, clusterMs - (2 * errorMs)) : clusterMs);
+            }
+        }
+
+        return earliestMs;
     }
 
     private bool[] FindDoubts()

@@ -24,7 +24,7 @@ internal static class RequestCost
         Math.Max(1, transaction.Parts + ((long)transaction.Ranges * RangeSeats)) + (bytes / BytesPerSeat);
 
     /// <summary>Estimates the cost of a revert: that of putting all the keys that it examines.</summary>
-    public static long Estimate(RevertPreview preview) => 1 + preview.Written + (preview.WrittenBytes / BytesPerSeat);
+    public static long Estimate(RevertPreview preview) => 1 + preview.Cost + (preview.WrittenBytes / BytesPerSeat);
 
     /// <summary>How many keys a write really deleted or counted. For a revoked lease, that is known only afterwards.</summary>
     public static long Extra(in KvResult result)

@@ -159,9 +159,9 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
         }
 
         RevertPreview preview = new(read.Reader!, prefix, revision);
-        await RunAsync(call, () => preview.Step() && preview.Written <= settings.MaxRequestCost);
-        return preview.Written <= settings.MaxRequestCost ? (preview, null) : (null, new Problem(ProblemType.RangeTooLarge,
-            $"More than {settings.MaxRequestCost} keys of the prefix were written since then, which is what --request-cost-limit allows. "
+        await RunAsync(call, () => preview.Step() && preview.Cost <= settings.MaxRequestCost);
+        return preview.Cost <= settings.MaxRequestCost ? (preview, null) : (null, new Problem(ProblemType.RangeTooLarge,
+            $"This revert would visit more than the {settings.MaxRequestCost} keys that --request-cost-limit allows. "
             + "Revert longer prefixes, one at a time.")
         {
             IsOfThisNode = true,

@@ -30,11 +30,14 @@ internal static class MomentResolver
                 + "Older data is only in backups.");
         }
 
+        // The state notices a clock that is ahead only once another follows it. Until then, a change that is dated in the future gives it away.
+        long latestMs = now.ToUnixTimeMilliseconds() + Timeline.ToleranceMs;
+        revision = time.ToUnixTimeMilliseconds() <= latestMs && reader.TimeAfter(revision) > latestMs ? view.Revision : revision;
         string why = view.FirstDatedRevision() switch
         {
             null => "Revisions have no time until the upgrade is finalized (kvctl upgrade finalize).",
             long dated when first < dated - 1 || (first == 1 && dated > 2) => $"The history has no times before revision {dated}.",
-            _ => "A leader's clock was wrong around then.",
+            _ => "A leader's clock was wrong around then, or this node's is.",
         };
         return first == revision ? null : new Problem(ProblemType.TimeInDoubt,
             $"{why} At {Moment.Format(time)}, the store was at one of the revisions {Math.Max(first, view.CompactedRevision)} to {revision}"

@@ -159,6 +159,7 @@ public sealed class HistoryModelTests
         Assert.Equal<long>(
             [written.Length, plan.Count(write => write.Item is not null), plan.Count(write => write.Item is null), leased.Length],
             [preview.Written, preview.Puts, preview.Deletes, preview.Leased]);
+        Assert.Equal(written.Sum(change => change.Before is null ? 0 : change.Key.Length + change.Before.Value.Length), preview.WrittenBytes);
         Assert.Equal(leased.Take(RevertPreview.MaxLeasedKeys), preview.LeasedKeys.Select(key => Bytes.Text(key)));
         See("leased keys left", leased.Length > 0);
     }

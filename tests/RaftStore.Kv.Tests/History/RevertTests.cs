@@ -43,6 +43,17 @@ public sealed class RevertTests
     }
 
     [Fact]
+    public void Revert_KeyThatHasGotALeaseIsWrittenAgain_IsNotRefused()
+    {
+        LeaseBinding lease = Grant(1);
+        Put("a/2", "registered", lease);
+        long previewed = View.Revision;
+        Put("a/2", "again", lease);
+
+        Assert.Equal((KvStatus.Done, "a/1=first a/2=again"), (Apply(Revert(unchangedSince: previewed)).Status, Items));
+    }
+
+    [Fact]
     public void Revert_NothingDiffers_MakesNoRevision()
     {
         long reverted = Apply(Revert()).Revision;
@@ -136,15 +147,47 @@ public sealed class RevertTests
         QuotaTests.AssertExactUsage(View);
     }
 
+    // The two replaced versions and the tombstone take 216 bytes of history.
     [Theory]
-    [InlineData(1, KvStatus.QuotaReached)]
-    [InlineData(0, KvStatus.Done)]
-    public void Revert_InAFullStore_NeedsSpaceForItsNetEffect(int missingBytes, KvStatus status)
+    [InlineData(-1, KvStatus.QuotaReached)]
+    [InlineData(215, KvStatus.RangeTooLarge)]
+    [InlineData(216, KvStatus.Done)]
+    public void Revert_InAFullStore_NeedsSpaceForItsNetEffectAndItsHistory(int spareBytes, KvStatus status)
     {
         // An entry that lowers the quota would also drop the history.
-        _store.State.Limits = View.Limits with { QuotaBytes = View.LiveBytes + AtTarget.Length - AfterMistake.Length - missingBytes };
+        _store.State.Limits = View.Limits with { QuotaBytes = View.LiveBytes + AtTarget.Length - AfterMistake.Length + spareBytes, HistoryPercent = 90 };
 
         Assert.Equal((status, status == KvStatus.Done ? AtTarget : AfterMistake), (new Step(Revert()).ApplyTo(_store).Status, Items));
+    }
+
+    // History may take 16 KiB. Replacing the new key takes 131 bytes more than its value, and replacing the other two takes 216.
+    [Theory]
+    [InlineData((16 << 10) - 131 - 216, true)]
+    [InlineData((16 << 10) - 131 - 216 + 1, false)]
+    public void Revert_HistoryCanJustKeepWhatItReplaces_CanBeRevertedOrIsRefused(int valueBytes, bool fits)
+    {
+        Set("quotaBytes", 64 << 10);
+        Put("a/4", new string('v', valueBytes));
+        (long revision, string items) = (View.Revision, Items);
+
+        Assert.Equal(fits ? KvStatus.Done : KvStatus.RangeTooLarge, new Step(Revert()).ApplyTo(_store).Status);
+        Assert.Equal((fits, fits ? AtTarget : items), (View.CompactedRevision > Target, Items));
+
+        Apply(Revert(to: revision));
+        Assert.Equal(items, Items);
+    }
+
+    // Snapshots are due after a number of steps, and the entry itself is too short to cause one.
+    [Fact]
+    public void Revert_ComparesLongValuesAndChangesNothing_CountsThemAsSteps()
+    {
+        string value = new('v', 100 << 10);
+        Put("a/long", value);
+        Put("a/long", value);
+        (long revision, long steps) = (View.Revision, _store.Steps);
+
+        Assert.Equal(revision, Apply(Revert(to: revision - 1)).Revision);
+        Assert.InRange(_store.Steps - steps, 100, 110);
     }
 
     [Theory]

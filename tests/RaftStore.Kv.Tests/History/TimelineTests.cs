@@ -77,6 +77,18 @@ public sealed class TimelineTests
         }
     }
 
+    [Theory]
+    [InlineData("leader+0 put leader-3600 put")]
+    [InlineData("leader+0 put wait600 leader-3600 put")]
+    [InlineData("leader+0 put wait86400 leader+0 put step-3600 put")]
+    public void RevisionsAt_NewestClockIsStillBehind_IncludeTheTrueRevision(string story)
+    {
+        Tell(story);
+
+        using KvReader reader = _store.OpenReader()!;
+        Assert.All(_puts, put => Assert.InRange(put.Revision, reader.RevisionsAt(put.TimeMs + 2000).First, reader.RevisionsAt(put.TimeMs + 2000).Last));
+    }
+
     [Fact]
     public void RevisionsAt_ClocksRight_AreExactToTheMillisecond()
     {

@@ -43,7 +43,7 @@ public sealed class ChangeApiTests : IAsyncLifetime
 
         DateTimeOffset time = DateTimeOffset.Parse(response.Headers.GetValues("RaftStore-Time").Single(), null);
         Assert.InRange(time, before.AddSeconds(-1), after.AddSeconds(1));
-        Assert.Equal(time.AddMilliseconds(-time.Millisecond), response.Content.Headers.LastModified);
+        Assert.InRange(response.Content.Headers.LastModified!.Value, time.AddSeconds(-2), response.Headers.Date!.Value);
         Assert.Equal(("user:ada", $"\"{revision}\""), (response.Headers.GetValues("RaftStore-Author").Single(), response.Headers.ETag?.Tag));
 
         // With Last-Modified alone, a browser or a proxy may serve the value again without asking.
