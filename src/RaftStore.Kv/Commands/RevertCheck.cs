@@ -18,6 +18,9 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
 
     internal long Deletes { get; private set; }
 
+    /// <summary>The size of the added keys and their values at the target revision.</summary>
+    internal long TargetBytes { get; private set; }
+
     /// <summary>True if a revert writes a key, given its version at the target revision and its newest version.</summary>
     internal static bool IsReverted(KeyVersion? target, KeyVersion current) => !DiffScan.HasLease(target, current) && DiffScan.Differs(target, current);
 
@@ -25,8 +28,7 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
     /// <returns>False if the revert is refused.</returns>
     internal bool Add(KeyVersion? target, KeyVersion current)
     {
-        // The old value is compared, and then compared again and copied. The steps make a snapshot due, which the short entry would not.
-        _state.Steps += (target?.StoredBytes ?? 0) >> 10;
+        TargetBytes += target?.StoredBytes ?? 0;
         if (current.ModRevision > unchangedSince && !IsAlwaysLeased(target, current))
         {
             _refusal = entry.Unchanged(KvStatus.RangeChanged) with { Version = current.ModRevision };

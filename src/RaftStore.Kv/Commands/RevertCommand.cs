@@ -88,10 +88,16 @@ public readonly record struct RevertCommand(ReadOnlyMemory<byte> Prefix, long To
         (KvState state, long revision) = (entry.State, entry.State.Revision);
         RevertCheck check = new(entry, UnchangedSince);
         DiffVisitor add = check.Add;
+        long countedKiB = 0;
         for (DiffScan scan = new(state.Versions, Range, To, revision); !scan.IsOver && scan.VisitBatch(add, RangeScan.KeysPerStep / 4);)
         {
-            state.Steps++;
-            yield return null;
+            // Old values are compared twice and copied. Their steps make a snapshot due, which the short entry would not.
+            long steps = 1 + (check.TargetBytes >> 10) - countedKiB;
+            for (countedKiB = check.TargetBytes >> 10; steps > 0; steps--)
+            {
+                state.Steps++;
+                yield return null;
+            }
         }
 
         if (check.Finish() is { } refusal)
