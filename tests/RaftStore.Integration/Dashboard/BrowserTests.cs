@@ -235,6 +235,12 @@ public sealed class BrowserTests
         await browser.CheckLooksAsync("revert");
         Assert.Equal(1, await CountAsync("app/"));
 
+        // The next revert is applied, but its response is lost.
+        await browser.Page.RouteAsync(new Regex("v1/revert"), async route =>
+        {
+            await route.FetchAsync();
+            await route.AbortAsync();
+        }, new() { Times = 1 });
         await PutAsync("other/late");
         await ConfirmAsync("restored 120 keys and deleted 1.");
         Assert.Equal(("name 219", 120, 31), (await root.GetStringAsync("/v1/kv/app/user219"), await CountAsync("app/"), await CountAsync("other/")));

@@ -1,10 +1,13 @@
-// Finds moments, and reads the log of changes.
-import { read, request } from './api.js';
+// Finds moments, reads the log of changes, and reverts.
+import { read, request, sleep } from './api.js';
 
 const UNITS_MS = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 };
 
 /** A page of the log examines 100,000 changes. One search covers a million, and then asks before it keeps the node busy any longer. */
 const MAX_PAGES = 10;
+
+/** A large revert can outlast several request timeouts. After this many attempts, the user decides whether to go on. */
+const MAX_ATTEMPTS = 10;
 
 /** The revision of what a user typed. An age counts from the browser's clock, because a node's clock may be the wrong one. */
 export async function findRevision(text) {
@@ -49,4 +52,21 @@ export async function extendLog(log, query, limit) {
     return { revisions: [], since: log.next };
   });
   return { ...log, revisions: [...log.revisions, ...older.revisions], next: older.next, since: older.since };
+}
+
+/** Carries out a preview, and retries while the outcome is unknown. The preview keeps the idempotency key until the outcome is known, also for a later call.
+ * Without it, a retry would fail with 412 because of its own first attempt. */
+export async function applyRevert(query, preview) {
+  const headers = { 'Idempotency-Key': preview.idempotencyKey ??= crypto.getRandomValues(new Uint32Array(4)).join('-') };
+  const json = { to: String(preview.to), unchangedSince: preview.revision };
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await (await request('v1/revert', { method: 'POST', query, headers, json })).json();
+    } catch (error) {
+      // An error without a type is not from the API, but from the network or a proxy.
+      if (error.type && error.outcome !== 'unknown') preview.idempotencyKey = null;
+      if (!preview.idempotencyKey || attempt === MAX_ATTEMPTS) throw error;
+    }
+    await sleep(1000);
+  }
 }

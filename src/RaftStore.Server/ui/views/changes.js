@@ -1,8 +1,9 @@
 // Who changed what, and when; and the revert of a prefix.
 import { html, useState } from '../lib/preact.js';
-import { get, request } from '../lib/api.js';
+import { get } from '../lib/api.js';
 import { parseKey, showKey, toBase64Url } from '../lib/bytes.js';
 import { count, number } from '../lib/format.js';
+import { applyRevert } from '../lib/history.js';
 import { link, useAction, usePoll } from '../lib/hooks.js';
 import { Card, Empty, Failure } from './components.js';
 import { Feed } from './feed.js';
@@ -40,7 +41,7 @@ function Revert({ prefix, to, isReadOnly }) {
   const { data: preview, error: previewError } = usePoll(() => get('v1/revert', { ...query, to }), null, [refused, retries]);
   const revert = () => run(async () => {
     try {
-      setDone(await (await request('v1/revert', { method: 'POST', query, json: { to: String(preview.to), unchangedSince: preview.revision } })).json());
+      setDone(await applyRevert(query, preview));
     } catch (failure) {
       if (failure.status !== 412) throw failure;
       setRefused(preview);
