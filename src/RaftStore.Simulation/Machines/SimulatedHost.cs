@@ -82,6 +82,10 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
 
     public AuthService Accounts { get; }
 
+    /// <summary>True if this learner or read replica has not yet applied the entry that added it. Its state may lack the cluster's users.</summary>
+    public bool IsNewMember => _started is { Identity: var identity, Replica.Status.AppliedConfiguration: var applied } && !applied.IsVoter(identity.Node)
+        && (ReferenceEquals(applied, identity.InitialMembers) || applied.NextId <= identity.Node);
+
     /// <summary>The open streams of watches.</summary>
     public List<WatchSession> Sessions { get; } = [];
 

@@ -60,7 +60,7 @@ internal static class HostInvariants
         for (int refusedMs = 0; refusedMs <= StaleReadTimeouts * host.Settings.MaxElectionTimeoutMs; await host.DelayAsync(StaleReadEveryMs))
         {
             using ReadOutcome read = await host.Store.ReadAsync(call, new ReadConstraints(IsStale: true));
-            bool mustServe = host.StartedReplica is { Status.Leader.IsNone: true, View: not null } && !host.IsNewReadReplica
+            bool mustServe = host.StartedReplica is { Status.Leader.IsNone: true, View: not null } && !host.IsNewMember
                 && host.Permissions.Rules is { } rules && (rules.IsEnabled || !rules.Accounts.Any());
             refusedMs = mustServe && read.Problem?.Type == ProblemType.NotCaughtUp ? refusedMs + StaleReadEveryMs : 0;
         }
