@@ -8,9 +8,10 @@ namespace RaftStore.Server.Tests.Http;
 
 public sealed class JsonBodyTests
 {
+    // A moment is sent as text.
     [Fact]
     public void Contracts_EveryRecord_HasASerializer() => Assert.All(
-        typeof(ApiJson).Assembly.GetExportedTypes().Where(type => !type.IsAbstract && type != typeof(ApiJson)),
+        typeof(ApiJson).Assembly.GetExportedTypes().Where(type => !type.IsAbstract && type != typeof(ApiJson) && type != typeof(Moment)),
         type => Assert.NotNull(ApiJson.Default.GetTypeInfo(type)));
 
     [Fact]
