@@ -221,7 +221,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         RequestTarget target = RequestTarget.Of(key.Span).Add(options).Add("at", _history.MomentOf(options.At, options.Revision));
         return options.MaxStaleness is not null && options.Consistency != ReadConsistency.Stale
             ? throw new ArgumentException("Only a stale read can have a limit on its staleness.", nameof(options))
-            : ApiRequest.Read(target.ToString(), "get", options.Consistency);
+            : ApiRequest.Read(target.ToString(), "get", options.Consistency) with { Prefer = options.WithLastChange ? "author" : null };
     }
 
     private static StoreEntry? ToEntry(ByteSequence key, ReadOptions? options, ApiResponse response) => response.Status switch

@@ -59,6 +59,9 @@ internal sealed record ApiRequest
     /// <summary>The value of the Accept header; null to omit the header.</summary>
     public string? Accept { get; init; }
 
+    /// <summary>The value of the Prefer header; null to omit the header.</summary>
+    public string? Prefer { get; init; }
+
     /// <summary>A conditional header, if any.</summary>
     public (string Name, string Value)? Condition { get; init; }
 

@@ -171,6 +171,7 @@ internal sealed class HttpTransport : IDisposable
         Add(headers, ApiResponse.ClusterHeader, request.OnlyEndpoint is null ? ClusterId : null);
         Add(headers, "Authorization", call.Authorization);
         Add(headers, "Accept", request.Accept);
+        Add(headers, "Prefer", request.Prefer);
         Add(headers, "Idempotency-Key", call.IdempotencyKey);
         Add(headers, "RaftStore-Session-Ack", call.SessionWrite is { Ack: > 0 and var ack } ? ack.ToString(CultureInfo.InvariantCulture) : null);
         Add(headers, "RaftStore-Fence", request.Fence?.ToString());

@@ -106,6 +106,7 @@ internal static class Parameters
     public static readonly HeaderParameter IfNoneMatch =
         new("If-None-Match", JsonSchemaType.String, "For a write, * requires that it does not exist. For a read, the ETag of a cached copy.");
 
+    public static readonly HeaderParameter Prefer = new("Prefer", JsonSchemaType.String, "'author' adds the headers RaftStore-Time and RaftStore-Author.");
     public static readonly HeaderParameter LastEventId = new("Last-Event-ID", JsonSchemaType.Integer, "Resumes after this revision.");
     public static readonly HeaderParameter[] WriteGuards =
     [

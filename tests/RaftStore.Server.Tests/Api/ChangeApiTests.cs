@@ -39,15 +39,18 @@ public sealed class ChangeApiTests : IAsyncLifetime
         await DoneAsync("DELETE /v1/auth/users/ada");
         await DoneAsync("PUT /v1/auth/users/bob", """{"password":"secret"}""");
 
+        using HttpResponseMessage plain = await SendAsync("GET /v1/kv/app/own/k");
+        _server.Client.DefaultRequestHeaders.Add("Prefer", "author");
         using HttpResponseMessage response = await SendAsync("GET /v1/kv/app/own/k");
 
         DateTimeOffset time = DateTimeOffset.Parse(response.Headers.GetValues("RaftStore-Time").Single(), null);
         Assert.InRange(time, before.AddSeconds(-1), after.AddSeconds(1));
-        Assert.InRange(response.Content.Headers.LastModified!.Value, time.AddSeconds(-2), response.Headers.Date!.Value);
+        Assert.InRange(plain.Content.Headers.LastModified!.Value, time.AddSeconds(-2), plain.Headers.Date!.Value);
+        Assert.False(plain.Headers.Contains("RaftStore-Author"));
         Assert.Equal(("user:ada", $"\"{revision}\""), (response.Headers.GetValues("RaftStore-Author").Single(), response.Headers.ETag?.Tag));
 
         // With Last-Modified alone, a browser or a proxy may serve the value again without asking.
-        Assert.True(response.Headers.CacheControl?.NoCache);
+        Assert.True(plain.Headers.CacheControl?.NoCache);
     }
 
     [Fact]

@@ -11,7 +11,7 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
 {
     private static readonly Parameter[] Freshness = [Consistency, MinRevision, MaxStaleness];
 
-    public static readonly KeyQuery Get = new("a read of one key", [Key, Parameters.Encoding, Revision, AtMoment, .. Freshness, IfNoneMatch]);
+    public static readonly KeyQuery Get = new("a read of one key", [Key, Parameters.Encoding, Revision, AtMoment, .. Freshness, IfNoneMatch, Prefer]);
     public static readonly KeyQuery Delete = new("the deletion of one key", [Key, Parameters.Encoding, Previous, IfMatch, IfNoneMatch]);
     public static readonly KeyQuery Put = new("a write of one key", [.. Delete.Rows, Ttl, Lease]);
     public static readonly KeyQuery DeleteRange = new("the deletion of a range", [Prefix, Start, End]);

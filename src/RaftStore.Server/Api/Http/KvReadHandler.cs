@@ -61,7 +61,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         HttpResponse response = context.Response;
         common.Apply(response, view.Revision);
         response.Headers.ETag = EntityTags.Format(item.ModRevision);
-        SetAttribution(response.Headers, view, item.ModRevision, attribution);
+        SetAttribution(context, view, item.ModRevision, attribution);
         if (noneMatch.IsGiven && noneMatch.Matches(item.ModRevision))
         {
             response.StatusCode = StatusCodes.Status304NotModified;
@@ -114,7 +114,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
     }
 
     /// <summary>Sets the headers with the time and the author of a key's last change, if they are known.</summary>
-    private static void SetAttribution(IHeaderDictionary headers, KvView view, long revision, Attribution attribution)
+    private static void SetAttribution(HttpContext context, KvView view, long revision, Attribution attribution)
     {
         if (HistoryService.TimeOf(attribution.TimeMs) is not { } time)
         {
@@ -122,7 +122,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         }
 
         // Last-Modified must not be later than Date (RFC 9110 §8.8.2.1). But the leader's clock may be ahead, and Kestrel's date is up to a second old.
-        DateTimeOffset now = DateTimeOffset.UtcNow;
+        (IHeaderDictionary headers, DateTimeOffset now) = (context.Response.Headers, DateTimeOffset.UtcNow);
         if (time > now.AddSeconds(-2))
         {
             headers.Date = now.ToString("R", CultureInfo.InvariantCulture);
@@ -130,13 +130,18 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
 
         // Without no-cache, browsers and proxies would guess from Last-Modified how long they may serve a stale value (RFC 9111 §4.2.2).
         (headers.LastModified, headers.CacheControl) = ((time < now ? time : now).ToString("R", CultureInfo.InvariantCulture), "no-cache");
-        headers["RaftStore-Time"] = Contracts.Moment.Format(time);
-        Author author = view.AuthorOf(attribution);
-        string kind = HistoryService.NameOf(author.Kind);
-        headers["RaftStore-Author"] = author.Kind is AuthorKind.User or AuthorKind.Token ? $"{kind}:{Uri.EscapeDataString(author.Name)}" : kind;
         if (view.IsTimeInDoubt(revision))
         {
             headers["RaftStore-Time-In-Doubt"] = "true";
+        }
+
+        // Every header slows small gets, and few callers want these. Prefer (RFC 7240) is a list like Accept, and older servers ignore it.
+        if (MediaTypes.Accepts(context.Request.Headers[Parameters.Prefer.Name], "author"))
+        {
+            Author author = view.AuthorOf(attribution);
+            string kind = HistoryService.NameOf(author.Kind);
+            headers["RaftStore-Author"] = author.Kind is AuthorKind.User or AuthorKind.Token ? $"{kind}:{Uri.EscapeDataString(author.Name)}" : kind;
+            headers["RaftStore-Time"] = Contracts.Moment.Format(time);
         }
     }
 
