@@ -4,7 +4,6 @@ using RaftStore.Kv.Store;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Snapshots;
 using RaftStore.Kvctl.Terminal;
-using RaftStore.Raft;
 
 namespace RaftStore.Kvctl.Backups;
 
@@ -13,19 +12,7 @@ internal sealed class BackupCommand
 {
     private readonly Argument<string?> _target = new("TARGET") { Description = "The nodes' --backup-to: a directory, or s3://BUCKET/PREFIX." };
 
-    private readonly Option<string> _endpoint = new("--s3-endpoint", "--backup-s3-endpoint")
-    {
-        Description = "The URL of an S3-compatible server. Credentials come from the AWS_* variables. Default: Amazon S3.",
-        HelpName = "URL",
-    };
-
-    private readonly Option<string> _keyFile = new("--key-file", "--backup-key-file") { Description = "The nodes' --backup-key-file.", HelpName = "FILE" };
-
-    private readonly Option<string> _cluster = new("--source-cluster")
-    {
-        Description = "The id of the cluster whose backups to use, if the target holds several.",
-        HelpName = "ID",
-    };
+    private readonly ArchiveOptions _archive = new();
 
     public static Command Create() => new("backup", "Lists, verifies or restores the automatic backups of nodes that run with --backup-to.")
     {
@@ -38,7 +25,8 @@ internal sealed class BackupCommand
     {
         _target.Arity = ArgumentArity.ZeroOrOne;
         Command command = new("list", "Lists the backups in a target, and the revisions that can be restored. Without TARGET, asks the running cluster, "
-            + "and exits with 6 if its backups are failing.") { _target, _endpoint, _keyFile, _cluster };
+            + "and exits with 6 if its backups are failing.") { _target };
+        _archive.AddTo(command);
         command.SetAction(isWrite: false, (session, cancellationToken) => session.Parsed.GetValue(_target) is null
             ? ShowStatusAsync(session, cancellationToken)
             : RunAsync(session, (_, catalogs) => List(session, catalogs), cancellationToken));
@@ -48,7 +36,8 @@ internal sealed class BackupCommand
     private Command CreateVerify()
     {
         Command command = new("verify", "Reads every backup and all archived changes, and checks every byte. Exits with 6 if a needed file is damaged or "
-            + "has another key, or if the newest changes cannot be restored.") { _target, _endpoint, _keyFile, _cluster };
+            + "has another key, or if the newest changes cannot be restored.") { _target };
+        _archive.AddTo(command);
         command.SetAction(isWrite: false, (session, cancellationToken) =>
             RunAsync(session, (archive, catalogs) => Verify(session, archive, catalogs, cancellationToken), cancellationToken));
         return command;
@@ -62,8 +51,9 @@ internal sealed class BackupCommand
         Command command = new("restore", "Creates a new cluster of one member, with a new id, from a backup and the archived changes. By default, restores "
             + "the newest archived revision.\n\nExample: kvctl backup restore s3://bucket/prod --revision 41 --data data/r1")
         {
-            _target, _endpoint, _keyFile, _cluster, revision, time, backup,
+            _target, revision, time, backup,
         };
+        _archive.AddTo(command);
         Func<ParseResult, RestoreTarget> destination = SnapshotCommand.AddRestoreOptions(command);
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
@@ -79,36 +69,14 @@ internal sealed class BackupCommand
                 throw new UsageException($"--data {into.Data} is not empty. A restore never overwrites: name a new directory");
             }
 
-            return RunAsync(session, (archive, catalogs) => Restore(session, archive, Only(catalogs), point, into, cancellationToken), cancellationToken);
+            return RunAsync(
+                session, (archive, catalogs) => Restore(session, archive, ArchiveOptions.Only(catalogs), point, into, cancellationToken), cancellationToken);
         });
         return command;
     }
 
-    /// <summary>Opens the backup location and lists its files. Turns a failure into a message and an exit code.</summary>
-    private Task<int> RunAsync(Session session, Func<BackupArchive, BackupCatalog[], int> run, CancellationToken cancellationToken) => Task.Run(() =>
-    {
-        ParseResult parsed = session.Parsed;
-        ClusterId? chosen = parsed.GetValue(_cluster) is not { } id ? null
-            : BackupArchive.ParseCluster(id) ?? throw new UsageException($"--source-cluster '{id}' is not a cluster id of 16 hexadecimal digits");
-        try
-        {
-            using BackupArchive archive = new(parsed.GetValue(_target)!, parsed.GetValue(_endpoint), parsed.GetValue(_keyFile), cancellationToken);
-            BackupCatalog[] catalogs = [.. (chosen is { } one ? [one] : archive.ListClusters()).Select(archive.List).Where(found => found.LastRevision > 0)];
-            return catalogs.Length > 0 ? run(archive, catalogs) : throw new BackupException(BackupError.NotFound,
-                $"{archive.Location} holds no backups{(chosen is null ? "" : $" of cluster {chosen}")}. Give the same target as in the nodes' --backup-to");
-        }
-        catch (BackupException failure)
-        {
-            session.Note(failure.Message);
-            return failure.Error switch
-            {
-                BackupError.InvalidArgument => ExitCode.Usage,
-                BackupError.NotFound => ExitCode.NotFound,
-                BackupError.Unreadable => ExitCode.CheckFailed,
-                _ => ExitCode.Unavailable,
-            };
-        }
-    }, cancellationToken);
+    private Task<int> RunAsync(Session session, Func<BackupArchive, BackupCatalog[], int> run, CancellationToken cancellationToken) =>
+        _archive.RunAsync(session, session.Parsed.GetValue(_target)!, run, cancellationToken);
 
     private static async Task<int> ShowStatusAsync(Session session, CancellationToken cancellationToken)
     {
@@ -158,7 +126,7 @@ internal sealed class BackupCommand
         foreach (BackupCatalog catalog in catalogs)
         {
             ArchiveFile[] files = [.. catalog.Backups, .. catalog.Changes];
-            Action<int> progress = Progress(session, files, cancellationToken);
+            Action<int> progress = ArchiveOptions.Progress(session, files, cancellationToken);
             HashSet<ArchiveFile> bad = [.. files.Where(file => !IsIntact(session, archive, file, progress))];
             BackupCatalog intact = new(catalog.Cluster, [.. catalog.Backups.Except(bad)], [.. catalog.Changes.Except(bad)]);
             bool reachesEnd = intact.Ranges() is [.., var last] && last.LastRevision == catalog.LastRevision;
@@ -213,7 +181,7 @@ internal sealed class BackupCommand
         RestoredStore restored;
         try
         {
-            restored = archive.Restore(catalog, point, Progress(session, plan.Where(file => !(file.Time > point.Time)), cancellationToken));
+            restored = archive.Restore(catalog, point, ArchiveOptions.Progress(session, plan.Where(file => !(file.Time > point.Time)), cancellationToken));
         }
         catch (BackupException damaged) when (damaged.Error == BackupError.Unreadable)
         {
@@ -229,32 +197,12 @@ internal sealed class BackupCommand
         return SnapshotFiles.CreateCluster(session, into, catalog.Cluster, restored.LastEntry, catalog.LastRevision, store);
     }
 
-    private static BackupCatalog Only(BackupCatalog[] catalogs) => catalogs is [var only] ? only : throw new UsageException(
-        "the target holds backups of several clusters. Choose one with --source-cluster: " + string.Join(", ", catalogs.Select(catalog =>
-            $"{catalog.Cluster} (last written at {ArchiveFile.Format(catalog.Backups.Concat(catalog.Changes).Max(file => file.Time))})")));
-
     /// <summary>Parses an age or a time. The time must include a time zone, because guessing the zone could shift the time by hours.</summary>
     private static DateTime? ParseTime(string? text) => text is null ? null
         : Moment.TryParse(text, out Moment? moment) && moment.Age is not null ? moment.Fix(DateTimeOffset.UtcNow).Time?.UtcDateTime
         : text is [.., 'Z'] or [.., '+' or '-', _, _, ':', _, _]
             && DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.None, out DateTimeOffset time) ? time.UtcDateTime
         : throw new UsageException($"--time '{text}' is not a time with a zone, such as 2026-03-01T14:05:00Z, or an age, such as 10m");
-
-    /// <summary>Reports progress once a second, and stops the work when the user interrupts it.</summary>
-    private static Action<int> Progress(Session session, IEnumerable<ArchiveFile> files, CancellationToken cancellationToken)
-    {
-        (long totalBytes, long readBytes, long nextMs) = (files.Sum(file => file.Bytes), 0, Environment.TickCount64 + 1000);
-        return bytes =>
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            readBytes += bytes;
-            if (!session.IsJson && Environment.TickCount64 >= nextMs)
-            {
-                session.Note($"read {Number(readBytes >> 20)} of {Number(Math.Max(readBytes, totalBytes) >> 20)} MiB");
-                nextMs = Environment.TickCount64 + 1000;
-            }
-        };
-    }
 
     private static void PrintBackups(Session session, IEnumerable<BackupInfo> backups) => TablePrinter.Print(session.Io, ["time", "revision", "bytes", "name"],
         backups.Select(backup => new[] { ArchiveFile.Format(backup.Time), Number(backup.Revision), Number(backup.Bytes), backup.Name }), "bytes", "name");

@@ -1,0 +1,102 @@
+using RaftStore.Backup;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+using RaftStore.Raft;
+
+namespace RaftStore.Kvctl.Backups;
+
+/// <summary>The options of a command that reads the target of automatic backups, and the steps that all such commands share.</summary>
+internal sealed class ArchiveOptions
+{
+    private readonly Option<string> _endpoint = new("--s3-endpoint", "--backup-s3-endpoint")
+    {
+        Description = "The URL of an S3-compatible server. Credentials come from the AWS_* variables. Default: Amazon S3.",
+        HelpName = "URL",
+    };
+
+    private readonly Option<string> _keyFile = new("--key-file", "--backup-key-file") { Description = "The nodes' --backup-key-file.", HelpName = "FILE" };
+
+    private readonly Option<string> _cluster = new("--source-cluster")
+    {
+        Description = "The id of the cluster whose backups to use, if the target holds several.",
+        HelpName = "ID",
+    };
+
+    public IReadOnlyList<Option> All => [_endpoint, _keyFile, _cluster];
+
+    /// <summary>Prints the failure, and returns its exit code.</summary>
+    public static int Report(Session session, BackupException failure)
+    {
+        session.Note(failure.Message);
+        return failure.Error switch
+        {
+            BackupError.InvalidArgument => ExitCode.Usage,
+            BackupError.NotFound => ExitCode.NotFound,
+            BackupError.Unreadable => ExitCode.CheckFailed,
+            _ => ExitCode.Unavailable,
+        };
+    }
+
+    /// <exception cref="UsageException">There are several catalogs.</exception>
+    public static BackupCatalog Only(BackupCatalog[] catalogs) => catalogs is [var only] ? only : throw new UsageException(
+        "the target holds backups of several clusters. Choose one with --source-cluster: " + string.Join(", ", catalogs.Select(catalog =>
+            $"{catalog.Cluster} (last written at {ArchiveFile.Format(catalog.Backups.Concat(catalog.Changes).Max(file => file.Time))})")));
+
+    /// <summary>Reports progress once a second, and stops the work when the user interrupts it.</summary>
+    public static Action<int> Progress(Session session, IEnumerable<ArchiveFile> files, CancellationToken cancellationToken)
+    {
+        (long totalBytes, long readBytes, long nextMs) = (files.Sum(file => file.Bytes), 0, Environment.TickCount64 + 1000);
+        return bytes =>
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            readBytes += bytes;
+            if (!session.IsJson && Environment.TickCount64 >= nextMs)
+            {
+                session.Note(FormattableString.Invariant($"read {readBytes >> 20} of {Math.Max(readBytes, totalBytes) >> 20} MiB"));
+                nextMs = Environment.TickCount64 + 1000;
+            }
+        };
+    }
+
+    public void AddTo(Command command)
+    {
+        foreach (Option option in All)
+        {
+            command.Add(option);
+        }
+    }
+
+    /// <summary>The cluster that <c>--source-cluster</c> names; null without that option.</summary>
+    public ClusterId? SourceCluster(Session session) => session.Parsed.GetValue(_cluster) is not { } id ? null
+        : BackupArchive.ParseCluster(id) ?? throw new UsageException($"--source-cluster '{id}' is not a cluster id of 16 hexadecimal digits");
+
+    /// <summary>Validates the options and reads the key file. Does not access the target.</summary>
+    /// <exception cref="BackupException">The target, the endpoint or the key file is not valid.</exception>
+    public BackupArchive Open(Session session, string target, CancellationToken cancellationToken) =>
+        new(target, session.Parsed.GetValue(_endpoint), session.Parsed.GetValue(_keyFile), cancellationToken);
+
+    /// <summary>Opens the target and lists its files. Turns a failure into a message and an exit code.</summary>
+    public Task<int> RunAsync(Session session, string target, Func<BackupArchive, BackupCatalog[], int> run, CancellationToken cancellationToken) =>
+        Task.Run(() =>
+        {
+            ClusterId? chosen = SourceCluster(session);
+            try
+            {
+                using BackupArchive archive = Open(session, target, cancellationToken);
+                return run(archive, Catalogs(archive, chosen));
+            }
+            catch (BackupException failure)
+            {
+                return Report(session, failure);
+            }
+        }, cancellationToken);
+
+    /// <summary>Lists the files of one cluster, or of all if none is chosen. Blocks.</summary>
+    /// <returns>At least one catalog.</returns>
+    public static BackupCatalog[] Catalogs(BackupArchive archive, ClusterId? chosen)
+    {
+        BackupCatalog[] catalogs = [.. (chosen is { } one ? [one] : archive.ListClusters()).Select(archive.List).Where(found => found.LastRevision > 0)];
+        return catalogs.Length > 0 ? catalogs : throw new BackupException(BackupError.NotFound,
+            $"{archive.Location} holds no backups{(chosen is null ? "" : $" of cluster {chosen}")}. Give the same target as in the nodes' --backup-to");
+    }
+}
