@@ -22,7 +22,7 @@ public class HistoryBenchmarks
     public void Setup()
     {
         KvStore store = new();
-        store.Apply(1, 0, new SetClockCommand(Term: 1, StartMs).Encode().Span);
+        store.Apply(1, 0, new SetClockCommand(StartMs).Encode().Span);
         for (int number = 0; number < Revisions; number++)
         {
             store.Apply(number + 2, number, PutCommand.Encode(Payloads.Key(number), "value"u8));

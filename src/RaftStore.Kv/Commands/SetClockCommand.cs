@@ -6,17 +6,18 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Gives the time of day at this entry's cluster time. Later revisions take their times from it. The leader proposes the command before its first
 /// write, and whenever its clock steps. Needs <see cref="RulesVersion.V7"/>.</summary>
-/// <param name="Term">The leader's term.</param>
 /// <param name="TimeMs">Milliseconds since 1970, from 1 to <see cref="Attribution.MaxTimeMs"/>.</param>
+/// <param name="IdleMs">In the first command of a term: for how many milliseconds the leader saw no new entry before its election. Cluster time stood still
+/// for at least this long. Null for a step of the clock within a term.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 23, format 1, flags 0, 0
 ///  4  u32  how many numbers follow
-///  8  i64  the term
+///  8  i64  the idle time; -1 for null
 /// 16  i64  the time
 /// </code>
 /// </remarks>
-public readonly record struct SetClockCommand(long Term, long TimeMs) : ICommand<SetClockCommand>, IKvCommand
+public readonly record struct SetClockCommand(long TimeMs, long? IdleMs = null) : ICommand<SetClockCommand>, IKvCommand
 {
     private const byte Kind = 23;
 
@@ -31,7 +32,7 @@ public readonly record struct SetClockCommand(long Term, long TimeMs) : ICommand
     public int ValueBytes => 0;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, Term, TimeMs);
+    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(Kind, IdleMs ?? -1, TimeMs);
 
     static bool ICommand<SetClockCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
@@ -43,8 +44,9 @@ public readonly record struct SetClockCommand(long Term, long TimeMs) : ICommand
             return error;
         }
 
-        command = new SetClockCommand(CommandLayout.NumberAt(bytes, 0), CommandLayout.NumberAt(bytes, 1));
-        return command is { Term: > 0, TimeMs: > 0 and <= Attribution.MaxTimeMs } ? null : "a clock has an impossible term or time";
+        command = new SetClockCommand(CommandLayout.NumberAt(bytes, 1), CommandLayout.NumberAt(bytes, 0) is not -1 and long idleMs ? idleMs : null);
+        return command is { IdleMs: null or (>= 0 and <= Attribution.MaxTimeMs), TimeMs: > 0 and <= Attribution.MaxTimeMs }
+            ? null : "a clock has an impossible time";
     }
 
     bool ICommand<SetClockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;
@@ -52,7 +54,7 @@ public readonly record struct SetClockCommand(long Term, long TimeMs) : ICommand
     KvResult ICommand<SetClockCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
-        state.Clock.Add(new ClockPeriod(state.Revision + 1, Term, state.ClusterTimeMs, TimeMs));
+        state.Clock.Add(new ClockPeriod(state.Revision + 1, IdleMs ?? -1, state.ClusterTimeMs, TimeMs));
         return entry.Unchanged(KvStatus.Done);
     }
 }

@@ -3,9 +3,10 @@ using System.Collections.Immutable;
 namespace RaftStore.Kv.Tables;
 
 /// <summary>A run of revisions whose times come from one leader's clock, without a step. A record holds the four fields, each an i64.</summary>
+/// <param name="IdleMs">-1 if the previous period has the same leader. Otherwise cluster time stood still for at least this long between the two.</param>
 /// <param name="ClusterTimeMs">The cluster time at which the period began.</param>
 /// <param name="TimeMs">The leader's time of day at that moment, in milliseconds since 1970.</param>
-internal readonly record struct ClockPeriod(long FirstRevision, long Term, long ClusterTimeMs, long TimeMs)
+internal readonly record struct ClockPeriod(long FirstRevision, long IdleMs, long ClusterTimeMs, long TimeMs)
 {
     private const int RecordBytes = 32;
 
@@ -14,13 +15,14 @@ internal readonly record struct ClockPeriod(long FirstRevision, long Term, long 
 
     internal static ClockPeriod? Read(ReadOnlySpan<byte> record) => record.Length == RecordBytes
         && new ClockPeriod(NumberAt(record, 0), NumberAt(record, 1), NumberAt(record, 2), NumberAt(record, 3))
-            is { FirstRevision: > 1, Term: > 0, ClusterTimeMs: >= 0, TimeMs: > 0 and <= Attribution.MaxTimeMs } period ? period : null;
+            is { FirstRevision: > 1, IdleMs: >= -1 and <= Attribution.MaxTimeMs, ClusterTimeMs: >= 0, TimeMs: > 0 and <= Attribution.MaxTimeMs } period
+        ? period : null;
 
     internal byte[] ToRecord()
     {
         byte[] record = new byte[RecordBytes];
         BinaryPrimitives.WriteInt64LittleEndian(record, FirstRevision);
-        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(8), Term);
+        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(8), IdleMs);
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(16), ClusterTimeMs);
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(24), TimeMs);
         return record;
@@ -34,8 +36,8 @@ internal readonly record struct ClockBounds(long MinClusterMs, long MaxClusterMs
 
 /// <summary>The periods of the leaders' clocks, oldest first, and which of them are in doubt. Immutable and thread-safe.</summary>
 /// <remarks>If all clocks are right, the offset from cluster time is constant within a term. It grows at an election, because cluster time stands still from
-/// the old leader's last entry until then. Any other change means that a clock was wrong. The newest period counts as right, so a clock that was wrong for a
-/// while casts no doubt on later times.</remarks>
+/// the old leader's last entry until then. It grows at least by the idle time that the new leader saw. Any other change means that a clock was wrong. The
+/// newest period counts as right, so a clock that was wrong for a while casts no doubt on later times.</remarks>
 internal sealed class ClockHistory
 {
     /// <summary>Only an election or a step of the clock, followed by a write, adds a period. Older revisions keep their times, but cannot be found by
@@ -51,6 +53,7 @@ internal sealed class ClockHistory
     private const int Witnesses = 16;
 
     private bool[]? _doubts;
+    private (long OffsetMs, int Elections)[]? _clocks;
 
     private ClockHistory(ImmutableArray<ClockPeriod> periods, UInt128 hash) => (Periods, Hash) = (periods, hash);
 
@@ -61,10 +64,19 @@ internal sealed class ClockHistory
 
     private bool[] Doubts => _doubts ??= FindDoubts();
 
+    /// <summary>For each period: its offset without the known idle times before it, and the number of elections before it.</summary>
+    private (long OffsetMs, int Elections)[] Clocks => _clocks ??= FindClocks();
+
     /// <summary>Appends a period. It replaces the last one if that has no revision.</summary>
     internal ClockHistory With(ClockPeriod period)
     {
-        int removed = Periods is [.., var last] && last.FirstRevision == period.FirstRevision ? Periods.Length - 1 : Periods.Length == MaxPeriods ? 0 : -1;
+        int removed = Periods.Length == MaxPeriods ? 0 : -1;
+        if (Periods is [.., var last] && last.FirstRevision == period.FirstRevision)
+        {
+            long idleMs = last.IdleMs < 0 ? period.IdleMs : Math.Min(last.IdleMs + Math.Max(0, period.IdleMs), Attribution.MaxTimeMs);
+            (removed, period) = (Periods.Length - 1, period with { IdleMs = idleMs });
+        }
+
         UInt128 hash = unchecked(Hash + Hash128.Of(period.ToRecord()) - (removed < 0 ? 0 : Hash128.Of(Periods[removed].ToRecord())));
         return new ClockHistory((removed < 0 ? Periods : Periods.RemoveAt(removed)).Add(period), hash);
     }
@@ -109,7 +121,7 @@ internal sealed class ClockHistory
         long maxRevision = Periods[after].FirstRevision - 1;
 
         // An election raises the true offset by an unknown amount. Only an earlier clock that is not in doubt can say how low it was.
-        long maxClusterMs = before < 0 && Periods[0].Term != Periods[after].Term ? long.MaxValue : candidates.Max();
+        long maxClusterMs = before < 0 && Clocks[0].Elections != Clocks[after].Elections ? long.MaxValue : candidates.Max();
 
         // Before the first period, no revision has a time.
         return before < 0 && candidates.Min() < Periods[0].ClusterTimeMs
@@ -128,12 +140,12 @@ internal sealed class ClockHistory
         long earliestMs = clusterMs;
         for (int i = witness + 1; i < last; i++)
         {
-            long errorMs = Periods[i].OffsetMs - Periods[last].OffsetMs;
-            bool isConfirmed = witness >= 0 && Periods[last].OffsetMs - Periods[witness].OffsetMs < errorMs / 2;
+            long errorMs = Clocks[i].OffsetMs - Clocks[last].OffsetMs;
+            bool isConfirmed = witness >= 0 && Clocks[last].OffsetMs - Clocks[witness].OffsetMs < errorMs / 2;
             if (errorMs > ToleranceMs && !isConfirmed && Periods[i].TimeMs <= timeMs)
             {
-                // The pause at the election is unknown. Allow for one that is as long as the error.
-                earliestMs = Math.Min(earliestMs, clusterMs - errorMs < Periods[i + 1].ClusterTimeMs ? clusterMs - errorMs
+                // The pause at the election may be longer than the idle time that is known. Allow for one that is as long as the error.
+                earliestMs = Math.Min(earliestMs, timeMs - Periods[i].OffsetMs < Periods[i + 1].ClusterTimeMs ? timeMs - Periods[i].OffsetMs
                     : clusterMs > lastClusterMs ? Math.Max(Periods[last].ClusterTimeMs, clusterMs - (2 * errorMs)) : clusterMs);
             }
         }
@@ -141,13 +153,26 @@ internal sealed class ClockHistory
         return earliestMs;
     }
 
+    private (long OffsetMs, int Elections)[] FindClocks()
+    {
+        var clocks = new (long OffsetMs, int Elections)[Periods.Length];
+        (long idleMs, int elections) = (0, 0);
+        for (int i = 0; i < clocks.Length; i++)
+        {
+            (idleMs, elections) = Periods[i].IdleMs < 0 ? (idleMs, elections) : (idleMs + Periods[i].IdleMs, elections + 1);
+            clocks[i] = (Periods[i].OffsetMs - idleMs, elections);
+        }
+
+        return clocks;
+    }
+
     private bool[] FindDoubts()
     {
         bool[] doubts = new bool[Periods.Length];
         for (int i = Periods.Length - 2, trusted = i + 1; i >= 0; i--)
         {
-            long growthMs = Periods[trusted].OffsetMs - Periods[i].OffsetMs;
-            doubts[i] = growthMs < -ToleranceMs || (growthMs > ToleranceMs && (Periods[i].Term == Periods[trusted].Term || WasBehind(i, trusted)));
+            long growthMs = Clocks[trusted].OffsetMs - Clocks[i].OffsetMs;
+            doubts[i] = growthMs < -ToleranceMs || (growthMs > ToleranceMs && (Clocks[i].Elections == Clocks[trusted].Elections || WasBehind(i, trusted)));
             trusted = doubts[i] ? trusted : i;
         }
 
@@ -157,8 +182,8 @@ internal sealed class ClockHistory
     /// <summary>True if the offset fell before a period, and has about returned since. Otherwise the growth looks like a time without a leader.</summary>
     private bool WasBehind(int index, int trusted)
     {
-        (long ownMs, long laterMs) = (Periods[index].OffsetMs, Periods[trusted].OffsetMs);
-        return Periods[Math.Max(0, index - Witnesses)..index]
+        (long ownMs, long laterMs) = (Clocks[index].OffsetMs, Clocks[trusted].OffsetMs);
+        return Clocks[Math.Max(0, index - Witnesses)..index]
             .Any(earlier => earlier.OffsetMs > ownMs + ToleranceMs && Math.Abs(laterMs - earlier.OffsetMs) < (laterMs - ownMs) / 2);
     }
 }

@@ -12,9 +12,20 @@ internal sealed class ClockProposer(LoopContext context, LogState log, Applier a
 
     private (long Term, long OffsetMs) _proposed;
 
+    // The log's last entry, and the first and last time at which this node saw that no entry had followed.
+    private (long Index, long FromMs, long UntilMs) _idle = (-1, 0, 0);
+
     public override void Submit()
     {
         context.HoldsWrites = false;
+        bool isNewLeader = context.IsLeader && _proposed.Term != context.Core.Term;
+        if (!isNewLeader)
+        {
+            // The time of this turn may have been read long before an entry arrived. So count from the next turn, which can only shorten the idle time.
+            long index = context.Core.LastEntry.Index;
+            _idle = (index, index == _idle.Index ? Math.Min(_idle.FromMs, context.NowMs) : long.MaxValue, context.NowMs);
+        }
+
         if (!context.IsLeader || context.Options.TimeOfDayOffsetMs is not { } readOffsetMs)
         {
             return;
@@ -36,7 +47,8 @@ internal sealed class ClockProposer(LoopContext context, LogState log, Applier a
             return;
         }
 
-        ReadOnlyMemory<byte> command = new SetClockCommand(context.Core.Term, Math.Clamp(context.NowMs + offsetMs, 1, Attribution.MaxTimeMs)).Encode();
+        long? idleMs = isNewLeader ? _idle.UntilMs - Math.Min(_idle.FromMs, _idle.UntilMs) : null;
+        ReadOnlyMemory<byte> command = new SetClockCommand(Math.Clamp(context.NowMs + offsetMs, 1, Attribution.MaxTimeMs), idleMs).Encode();
         if (log.HasSpaceFor(LogState.CostOf(EntryBatch.EntryHeaderBytes + command.Length), freesSpace: true)
             && context.Core.Propose([command]).Status == ProposeStatus.Appended)
         {

@@ -40,7 +40,7 @@ public sealed class KvCommandTests
             Removals = [new AuthAccount("u", IsToken: false, 5, "", 0, 0, [])],
         }).Encode().ToArray(),
         new LoginCommand(new Kv.Tables.LoginSession(1, 2, 3, 4), 5).Encode().ToArray(),
-        new SetClockCommand(Term: 3, TimeMs: 0x0102030405).Encode().ToArray(),
+        new SetClockCommand(TimeMs: 0x0102030405, IdleMs: 3).Encode().ToArray(),
         new RevertCommand("a/"u8.ToArray(), To: 1, UnchangedSince: 258).Encode().ToArray(),
         new SetQuotaCommand("a/"u8.ToArray(), MaxBytes: 258).Encode().ToArray(),
     ];
@@ -326,7 +326,7 @@ public sealed class KvCommandTests
     [InlineData("050100000100000004000000" + "0000000000000000")]
     [InlineData("050100000200000005000000" + "0100000000000000" + "04000000" + "0100000000000000")]
     [InlineData("050100010100000004000000" + "0100000000000000")]
-    [InlineData("1701000002000000" + "0000000000000000" + "0100000000000000")]
+    [InlineData("1701000002000000" + "FEFFFFFFFFFFFFFF" + "0100000000000000")]
     [InlineData("1701000002000000" + "0100000000000000" + "0000000000000000")]
     [InlineData("1701000002000000" + "0100000000000000" + "0000000000000100")]
     [InlineData("1801000000000000" + "FFFFFFFFFFFFFFFF" + "0100000000000000")]

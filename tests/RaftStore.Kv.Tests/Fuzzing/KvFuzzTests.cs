@@ -30,7 +30,7 @@ public sealed class KvFuzzTests
             DeleteCommand.Encode(key, new KvCondition(KvConditionKind.Exists, 0)),
             DeleteRangeCommand.Encode(KeyRange.Prefix(key)),
             CompactCommand.Encode(1),
-            new SetClockCommand(Term: 1, TimeMs: 1 << 30).Encode().ToArray(),
+            new SetClockCommand(TimeMs: 1 << 30).Encode().ToArray(),
             new RevertCommand(key, To: 2).Encode().ToArray(),
             SettingsCommand.Encode([new KvSettingChange(KvSetting.All[0], 1 << 30)]),
         ];
@@ -76,7 +76,7 @@ public sealed class KvFuzzTests
         RandomCommands commands = new(seed: 1) { CompactOneIn = 50 };
         for (int index = 1; index <= 60; index++)
         {
-            byte[] command = index == 30 ? new SetClockCommand(Term: 1, TimeMs: 1 << 30).Encode().ToArray() : commands.Next(store.Current.Revision, out _);
+            byte[] command = index == 30 ? new SetClockCommand(TimeMs: 1 << 30).Encode().ToArray() : commands.Next(store.Current.Revision, out _);
             store.Apply(index, commands.ClusterTimeMs, command);
             store.Publish();
         }

@@ -18,7 +18,7 @@ public sealed class AttributionTests
     public AttributionTests()
     {
         Apply(PutCommand.Encode("old"u8, "v"u8));
-        Apply(CommandGenerators.Encode(new SetClockCommand(Term: 1, StartMs)), elapsedMs: 500);
+        Apply(CommandGenerators.Encode(new SetClockCommand(StartMs)), elapsedMs: 500);
     }
 
     private KvView View => _store.Current;

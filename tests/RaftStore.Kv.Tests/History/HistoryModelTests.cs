@@ -41,7 +41,7 @@ public sealed class HistoryModelTests
     public void History_RandomCommands_MatchesNaiveHistory(int seed, int keysPerPrefix)
     {
         (_random, _keysPerPrefix) = (new Random(seed), keysPerPrefix);
-        new Step(CommandGenerators.Encode(new SetClockCommand(Term: 1, StartMs))).ApplyTo(_store);
+        new Step(CommandGenerators.Encode(new SetClockCommand(StartMs))).ApplyTo(_store);
         Array.ForEach([1, 2], id => Apply(new GrantLeaseCommand(id, TtlMs: 60_000).Encode()));
         foreach (string[] keys in "abc".SelectMany(letter => Enumerable.Range(0, keysPerPrefix).Select(number => KeyOf(letter, number))).Chunk(100))
         {

@@ -12,7 +12,8 @@ namespace RaftStore.Kv.Tests.History;
 /// <summary>Finds revisions by their time, after the leaders' clocks have been right or wrong in various ways.</summary>
 /// <remarks>A story is a list of words, and its times are in seconds:
 /// <code>
-/// leader+60   a new leader gives its clock, which is a minute ahead
+/// leader+60   a new leader gives its clock, which is a minute ahead. It has just started, so it does not know how long the store was idle
+/// peer+60     the same, but the new leader has seen the idle time
 /// step-60     the leader's clock steps, and is then a minute behind
 /// wait60      a minute passes without an entry. Cluster time stands still if an election follows
 /// put         three puts, each followed by ten seconds; "put?" if their times must be in doubt at the end
@@ -30,7 +31,6 @@ public sealed class TimelineTests
     private KvStore _store = new();
     private long _nowMs = StartMs;
     private long _lastEntryMs = StartMs;
-    private long _term;
 
     private KvView View => _store.Current;
 
@@ -52,6 +52,12 @@ public sealed class TimelineTests
     [InlineData("leader+3600 put? step+0 put")]
     [InlineData("leader-3600 put? step+0 put")]
     [InlineData("leader+3600 put? wait600 leader+0 put")]
+    [InlineData("leader+0 put wait86400 peer+0 put wait600 peer+0 wait600 peer+0 put")]
+    [InlineData("leader+0 put wait3600 peer+600 put? wait3600 peer+0 put")]
+    [InlineData("leader+0 put wait3600 peer-600 put? wait3600 peer+0 put")]
+    [InlineData("leader+0 put wait600 peer-600 put? wait86400 peer+0 wait600 peer+0 put")]
+    [InlineData("leader+0 put step+600 put? wait3600 peer+0 put")]
+    [InlineData("leader+0 put step-600 put? wait3600 peer+0 put")]
     [InlineData("leader+0 put compact put leader+0 put")]
     [InlineData("leader+0 put step+3600 put? compact put? step+0 put")]
     [InlineData("leader+0 put wait600 leader+0 put compact put")]
@@ -80,8 +86,11 @@ public sealed class TimelineTests
     [Theory]
     [InlineData("leader+0 put leader-3600 put")]
     [InlineData("leader+0 put wait600 leader-3600 put")]
+    [InlineData("leader+600 put wait3600 peer+0 put")]
+    [InlineData("leader+0 put wait600 peer-3600 put")]
+    [InlineData("leader+0 put wait86400 peer-3600 put")]
     [InlineData("leader+0 put wait86400 leader+0 put step-3600 put")]
-    public void RevisionsAt_NewestClockIsStillBehind_IncludeTheTrueRevision(string story)
+    public void RevisionsAt_NewestClockMayStillBeBehind_IncludeTheTrueRevision(string story)
     {
         Tell(story);
 
@@ -134,11 +143,12 @@ public sealed class TimelineTests
         {
             string verb = string.Concat(word.TakeWhile(char.IsAsciiLetter));
             long amountMs = double.TryParse(word.AsSpan(verb.Length), CultureInfo.InvariantCulture, out double seconds) ? (long)(seconds * 1000) : 0;
-            (_term, _lastEntryMs) = verb == "leader" ? (_term + 1, _nowMs) : (_term, _lastEntryMs);
+            long? idleMs = verb == "leader" ? 0 : verb == "peer" ? _nowMs - _lastEntryMs : null;
+            _lastEntryMs = idleMs is null ? _lastEntryMs : _nowMs;
             switch (verb)
             {
-                case "leader" or "step":
-                    Apply(new SetClockCommand(_term, _nowMs + amountMs).Encode());
+                case "leader" or "peer" or "step":
+                    Apply(new SetClockCommand(_nowMs + amountMs, idleMs).Encode());
                     _nowMs += PutEveryMs;
                     break;
                 case "wait":

@@ -93,7 +93,8 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         (32, Guarded(Gen.Frequency(
             (8, Coordination), (1, Delete(Condition)), (1, DeleteRange), (3, Transaction(depth: 2)), (1, Administration), (1, Revert)))),
         (1, Read),
-        (2, Gen.Select(Positive, Gen.OneOf(1, 5000, 1L << 40, Attribution.MaxTimeMs), (term, timeMs) => Encode(new SetClockCommand(term, timeMs)))),
+        (2, Gen.Select(Gen.OneOf(-1, 0, 5000, Attribution.MaxTimeMs), Gen.OneOf(1, 5000, 1L << 40, Attribution.MaxTimeMs),
+            (idleMs, timeMs) => Encode(new SetClockCommand(timeMs, idleMs < 0 ? null : idleMs)))),
         (3, Gen.Select(Positive, Gen.OneOf(1, ExpireLeasesCommand.MaxWork), (term, work) => Encode(new ExpireLeasesCommand(term, work)))),
         (1, Gen.Const(Encode(new UpgradeRulesCommand(RulesVersion.Latest)))));
 

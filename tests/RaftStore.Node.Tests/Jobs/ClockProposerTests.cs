@@ -65,6 +65,25 @@ public sealed class ClockProposerTests
         Assert.All(cluster.Nodes, node => Assert.Equal([3], Enumerable.Range(2, 3).Where(revision => node.Replica.View!.IsTimeInDoubt(revision))));
     }
 
+    // Defect: the idle time before the election hid a clock that was ahead.
+    [Theory]
+    [InlineData(0)]
+    [InlineData(5000)]
+    public void Write_ClockAheadBeforeALongerIdleTime_IsInDoubtAfterTheElection(long errorMs)
+    {
+        TestCluster cluster = Start(3);
+        TestNode first = cluster.RunUntilLeader();
+        _errorsMs[first.Id] = errorMs;
+        WriteAndReadTime(cluster, first);
+        cluster.Run(20_000);
+
+        first.Kill();
+        TestNode second = cluster.RunUntilLeader();
+        WriteAndReadTime(cluster, second);
+
+        Assert.Equal((errorMs > 0, false), (second.Replica.View!.IsTimeInDoubt(2), second.Replica.View.IsTimeInDoubt(3)));
+    }
+
     [Fact]
     public void Write_BeforeTheUpgradeIsFinalized_HasNoTime()
     {
