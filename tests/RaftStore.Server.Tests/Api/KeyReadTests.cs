@@ -14,7 +14,7 @@ public sealed class KeyReadTests(OneNode node)
     {
         byte[] value = [.. Enumerable.Range(0, 256).Select(number => (byte)number)];
         string key = OneNode.Key();
-        await node.PutAsync(key, "first");
+        long created = await node.PutAsync(key, "first");
         await node.Client.PutAsync("/v1/kv/" + key, new ByteArrayContent(value));
 
         using HttpResponseMessage response = await node.Client.GetAsync("/v1/kv/" + key);
@@ -24,7 +24,7 @@ public sealed class KeyReadTests(OneNode node)
         Assert.Equal("application/octet-stream", response.Content.Headers.ContentType?.ToString());
         long modRevision = long.Parse(response.Headers.GetValues("RaftStore-Mod-Revision").Single());
         Assert.Equal($"\"{modRevision}\"", response.Headers.ETag?.ToString());
-        Assert.Equal(modRevision - 1, long.Parse(response.Headers.GetValues("RaftStore-Create-Revision").Single()));
+        Assert.Equal(created, long.Parse(response.Headers.GetValues("RaftStore-Create-Revision").Single()));
         Assert.Equal("2", response.Headers.GetValues("RaftStore-Version").Single());
         Assert.False(response.Headers.Contains("RaftStore-Lease"));
         Assert.False(response.Headers.Contains("Server"));

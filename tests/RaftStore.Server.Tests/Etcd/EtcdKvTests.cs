@@ -124,7 +124,7 @@ public sealed class EtcdKvTests(OneNode node) : IDisposable
     {
         string prefix = OneNode.Key() + "/";
         const long Id = -7;
-        LeaseGrantResponse granted = await _etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = Id, Ttl = 100 });
+        await _etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = Id, Ttl = 100 });
         await _etcd.PutAsync(prefix + "a", "1", Id);
         await _etcd.PutAsync(prefix + "b", "1", Id);
 
@@ -139,7 +139,8 @@ public sealed class EtcdKvTests(OneNode node) : IDisposable
 
         LeaseRevokeResponse revoked = await _etcd.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = Id });
 
-        Assert.Equal(granted.Header!.Revision + 3, revoked.Header!.Revision);
+        // Other tests' leases expire on this node too, so only the revisions next to the revocation are known.
+        Assert.Equal(2, (await _etcd.ListAsync(prefix, request => request with { Revision = revoked.Header!.Revision - 1 })).Count);
         Assert.Equal(0, (await _etcd.ListAsync(prefix)).Count);
         Assert.Equal(-1, (await _etcd.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = Id })).Ttl);
         Assert.Equal((StatusCode.NotFound, "etcdserver: requested lease not found"),
