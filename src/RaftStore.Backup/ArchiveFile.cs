@@ -2,8 +2,8 @@ using System.Text.RegularExpressions;
 
 namespace RaftStore.Backup;
 
-/// <summary>A file with a full backup or a list of changes. The file's path describes the file completely, so a directory listing is enough to plan a
-/// restore.</summary>
+/// <summary>A file with a full backup or a list of changes. The file's path describes the file completely, so names are enough to plan a restore.
+/// Two instances are equal if they have the same path.</summary>
 /// <remarks>
 /// <code>
 /// CLUSTER/snapshots/REVISION-TIME.snap[.enc-KEY]
@@ -38,14 +38,25 @@ public sealed partial record ArchiveFile(ClusterId Cluster, long Revision, DateT
     [GeneratedRegex(@"^([0-9]{16})-([0-9T.]{19}Z)(?:\.snap|-after-([1-9][0-9]{0,15})\.changes)(?:\.enc-([0-9a-f]{8}))?\z")]
     private static partial Regex Pattern { get; }
 
-    /// <summary>The wall clock, in whole milliseconds.</summary>
-    public static DateTime Now => DateTime.UnixEpoch.AddMilliseconds(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+    /// <summary>Orders one cluster's files by revision, then by time. Null comes first.</summary>
+    public static IComparer<ArchiveFile?> ByName { get; } = Comparer<ArchiveFile?>.Create((one, other) =>
+        (one?.Revision, one?.Time, one?.After).CompareTo((other?.Revision, other?.Time, other?.After)) is not 0 and int order
+            ? order : string.CompareOrdinal(one?.KeyId, other?.KeyId));
+
+    /// <summary>The UTC time for a number of milliseconds since 1970.</summary>
+    public static DateTime FromUnixMs(long unixMs) => DateTime.UnixEpoch.AddTicks(unixMs * TimeSpan.TicksPerMillisecond);
 
     /// <summary>A UTC time in milliseconds since 1970.</summary>
     public static long ToUnixMs(DateTime time) => (time.Ticks - DateTime.UnixEpoch.Ticks) / TimeSpan.TicksPerMillisecond;
 
     /// <summary>Formats a UTC time as RFC 3339, with milliseconds.</summary>
     public static string Format(DateTime time) => time.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+
+    /// <inheritdoc/>
+    public bool Equals(ArchiveFile? other) => Cluster == other?.Cluster && ByName.Compare(this, other) == 0;
+
+    /// <inheritdoc/>
+    public override int GetHashCode() => HashCode.Combine(Revision, Time, After);
 
     internal static string FolderOf(ClusterId cluster, bool isFull) => $"{cluster}/{(isFull ? "snapshots" : "changes")}";
 

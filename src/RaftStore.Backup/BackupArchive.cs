@@ -1,16 +1,9 @@
 using System.Buffers;
 using RaftStore.Kv.Archive;
-using RaftStore.Kv.Store;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Backup;
-
-/// <summary>A store that was rebuilt from a backup and archived changes.</summary>
-/// <param name="Store">The store as of the requested revision or time. The caller owns the store.</param>
-/// <param name="LastEntry">The id of the newest log entry recorded in the restored files.</param>
-/// <param name="IsNewest">True if the files that were read contain no change newer than the restored state.</param>
-public sealed record RestoredStore(KvStore Store, EntryId LastEntry, bool IsNewest);
 
 /// <summary>The full backups and archived changes in a directory or in S3. Each cluster has its own folder, named after the cluster id.</summary>
 /// <remarks>Full backups and change files both use the checksummed snapshot format, and can be encrypted. Every method blocks, and reports failures as
@@ -24,7 +17,7 @@ public sealed class BackupArchive : IDisposable
     private const string LastName = "\uffff";
 
     /// <summary>The maximum number of failed uploads that are remembered so that their partial files can be deleted. Any other partial files stay until
-    /// <see cref="Prune"/> deletes them.</summary>
+    /// <see cref="DeletePruned"/> deletes them.</summary>
     private const int MaxFailedFiles = 1000;
 
     // Files whose write or check failed, and that may still exist.
@@ -37,7 +30,8 @@ public sealed class BackupArchive : IDisposable
     /// <param name="s3Endpoint">The URL of an S3-compatible server; null for Amazon S3.</param>
     /// <param name="keyFile">The file with the encryption keys; null for no encryption.</param>
     /// <param name="cancellation">Cancels all requests to S3.</param>
-    public BackupArchive(string location, string? s3Endpoint, string? keyFile, CancellationToken cancellation)
+    /// <param name="versionAt">Reads a versioned bucket's objects as of this UTC time; see <see cref="S3Target"/>. Null for the current objects.</param>
+    public BackupArchive(string location, string? s3Endpoint, string? keyFile, CancellationToken cancellation, DateTime? versionAt = null)
     {
         _keys = keyFile is null ? null : BackupKeys.Load(keyFile);
         Uri? endpoint = null;
@@ -56,7 +50,7 @@ public sealed class BackupArchive : IDisposable
             && bucket.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_'))
         {
             Location = S3Scheme + string.Join('/', [bucket, .. folders]);
-            _target = new S3Target(bucket, string.Concat(folders.Select(folder => folder + "/")), endpoint, cancellation);
+            _target = new S3Target(bucket, string.Concat(folders.Select(folder => folder + "/")), endpoint, cancellation, versionAt);
         }
         else
         {
@@ -65,11 +59,21 @@ public sealed class BackupArchive : IDisposable
         }
     }
 
+    /// <summary>Uses a given target, such as the simulator's.</summary>
+    /// <param name="target">The archive takes ownership of the target.</param>
+    /// <param name="location">The target's name in messages.</param>
+    /// <param name="keyFile">The file with the encryption keys; null for no encryption.</param>
+    public BackupArchive(BackupTarget target, string location, string? keyFile) =>
+        (_target, Location, _keys) = (target, location, keyFile is null ? null : BackupKeys.Load(keyFile));
+
     /// <summary>The target: an absolute path, or <c>s3://BUCKET/PREFIX</c>.</summary>
     public string Location { get; }
 
     /// <summary>The target's absolute path; null for S3.</summary>
     public string? Directory { get; }
+
+    /// <summary>The keys of the key file; null without encryption.</summary>
+    public BackupKeys? Keys => _keys;
 
     /// <summary>Identifies the key that encrypts new files; null without encryption.</summary>
     public string? KeyId => _keys?.Id;
@@ -83,26 +87,42 @@ public sealed class BackupArchive : IDisposable
     public IReadOnlyList<ClusterId> ListClusters() =>
         Use(() => _target.ListFolders().Order(StringComparer.Ordinal).Select(ParseCluster).OfType<ClusterId>().ToList());
 
-    /// <summary>Lists all of a cluster's full backups and change files.</summary>
-    public BackupCatalog List(ClusterId cluster) => new(cluster, ListBackups(cluster), List(cluster, isFull: false, after: ""));
+    /// <summary>Finds all of a cluster's full backups and change files.</summary>
+    /// <remarks>A listing never proves that nothing more exists. So this method also looks for each file that the manifest names, and for the file before each
+    /// gap, which the file after the gap names.</remarks>
+    public BackupCatalog List(ClusterId cluster) => List(cluster, known: null);
 
-    /// <summary>A cluster's full backups, verified or not, oldest first.</summary>
-    public IReadOnlyList<ArchiveFile> ListBackups(ClusterId cluster) => List(cluster, isFull: true, after: "");
+    /// <summary>Like <see cref="List(ClusterId)"/>, but leaves out the changes from before the newest intact backup.</summary>
+    /// <param name="known">What the caller knew earlier. The files that it names are looked for too.</param>
+    public BackupCatalog ListNewest(BackupManifest known) => List(known.Cluster, known);
 
     /// <summary>True if this archive has the key to decrypt the file, or if neither the archive nor the file uses encryption.</summary>
     public bool CanRead(ArchiveFile file) => KeyError(file) is null;
 
-    /// <summary>Returns the last revision that is archived without a gap, starting from the given revision. Archiving resumes at the returned
-    /// revision.</summary>
-    /// <remarks>A listed file may be incomplete, because some S3 servers keep the beginning of an interrupted upload. This method therefore checks the last
-    /// change file, and ignores that file if it is damaged or encrypted with another key. Earlier files need no check, because each one was checked before the
-    /// next was written.</remarks>
-    public long Reach(ClusterId cluster, long revision, Action<int> progress) =>
-        BackupCatalog.Follow(revision, List(cluster, isFull: false, ArchiveFile.FirstNameOf(revision))).Reverse()
-            .FirstOrDefault(file => file.Revision > revision && IsIntact(file, progress))?.Revision ?? revision;
+    /// <summary>Why <see cref="CanRead"/> is false, as the end of a sentence about the file; otherwise null.</summary>
+    /// <remarks>If the archive has an encryption key, it refuses unencrypted files, because anybody with write access to the target could forge them.</remarks>
+    public string? KeyError(ArchiveFile file) => (file.KeyId, _keys) switch
+    {
+        (null, not null) => "is not encrypted. If you trust it, leave out the key file",
+        (not null, null) => "is encrypted. Give the key file",
+        ({ } id, { } keys) when !keys.Has(id) => $"was encrypted with key {id}, which is not in the key file. The file's first key is {keys.Id}",
+        _ => null,
+    };
+
+    /// <summary>True if the cluster's manifest no longer keeps a file. A running node may prune files while a reader works through its listing.</summary>
+    public bool IsPruned(ArchiveFile file) => Use(() => ReadManifest(file.Cluster, out _)?.Keeps(file) == false);
+
+    /// <summary>Replaces the cluster's manifest, and reads it back.</summary>
+    public void Publish(BackupManifest manifest) => Use(() =>
+    {
+        _target.Write(manifest.Path, sink => sink(manifest.Encode()));
+
+        // Another node may have replaced it meanwhile, so any intact manifest will do.
+        return ReadManifest(manifest.Cluster, out _) ?? throw new BackupException(BackupError.Unreadable, $"{manifest.Path} is damaged right after writing");
+    });
 
     /// <summary>Writes a file, reads it back and checks its checksums. A full backup that passes the check is marked as verified. A file that fails the check
-    /// is deleted.</summary>
+    /// is deleted. The file counts as archived only once a manifest names it (see <see cref="Publish"/>).</summary>
     /// <param name="file">The file to create; its key id must be <see cref="KeyId"/>.</param>
     /// <param name="metadata">The file's metadata: the id of the last log entry, and the cluster's members.</param>
     /// <param name="write">Writes the content: a snapshot of the store, or a list of changes.</param>
@@ -117,11 +137,7 @@ public sealed class BackupArchive : IDisposable
             // memory.
             Read(file, reader =>
             {
-                for (int bytes; (bytes = reader.ReadBlock().Length) > 0;)
-                {
-                    progress(bytes);
-                }
-
+                ReadToEnd(reader, progress);
                 return reader.Metadata.LastIncluded == metadata.LastIncluded ? 0 : throw new FormatException("It is not the file that was written.");
             });
         }
@@ -153,22 +169,23 @@ public sealed class BackupArchive : IDisposable
         }
     });
 
-    /// <summary>Deletes a cluster's old backups, and the changes that only those backups need. Ignores files not named like archive files.</summary>
-    /// <param name="verified">The backup that the caller has just verified, which is always kept. If the verified backup no longer exists, nothing is
-    /// deleted.</param>
-    /// <param name="keep">How many verified backups to keep; at least 1.</param>
+    /// <summary>Deletes the backups and the changes that a manifest no longer keeps. Ignores files not named like archive files.</summary>
+    /// <param name="before">The manifest before <see cref="BackupManifest.Pruned"/>.</param>
+    /// <param name="pruned">The result of that method, which must have been published.</param>
     /// <param name="afterEach">Called after each deletion.</param>
-    public void Prune(ArchiveFile verified, int keep, Action afterEach) => Use(() =>
+    public void DeletePruned(BackupManifest before, BackupManifest pruned, Action afterEach) => Use(() =>
     {
-        IReadOnlyList<ArchiveFile> backups = ListBackups(verified.Cluster);
-        ArchiveFile[] good = [.. backups.Where(backup => backup.IsVerified)];
-        int position = Array.FindIndex(good, backup => backup.Name == verified.Name);
-        string oldest = position < 0 ? "" : good[Math.Clamp(good.Length - keep, 0, position)].Name;
+        // A newer backup that is not in the manifest may be one that another node is writing.
+        ArchiveFile? oldest = pruned.Backups.FirstOrDefault(backup => backup.Revision >= pruned.FirstRevision);
+        IEnumerable<ArchiveFile> backups = ListBackups(pruned.Cluster).Where(backup => ArchiveFile.ByName.Compare(backup, oldest) < 0).Union(before.Backups);
 
-        // There may be millions of change files, so stream the listing.
-        foreach (ArchiveFile file in backups.Where(backup => string.CompareOrdinal(backup.Name, oldest) < 0).Concat(Changes(verified.Cluster, "", oldest)))
+        // There may be millions of change files, so stream the listing. Start after the files that were deleted earlier, because some servers count them
+        // against a page. Then look for any that an interrupted run has left.
+        IEnumerable<ArchiveFile> changes =
+            Changes(pruned.Cluster, before.FirstRevision, pruned.FirstRevision).Concat(Changes(pruned.Cluster, 0, before.FirstRevision));
+        foreach (ArchiveFile file in backups.Concat(changes).Where(file => !pruned.Keeps(file)))
         {
-            if (file.IsVerified)
+            if (file.After is null)
             {
                 _target.Delete(file.Path + ArchiveFile.VerifiedSuffix);
             }
@@ -195,47 +212,15 @@ public sealed class BackupArchive : IDisposable
         return 0;
     });
 
-    /// <summary>Builds a store in memory, from the files of <see cref="BackupCatalog.Plan"/>. Skips an unreadable change file if other files
-    /// contain the same changes.</summary>
-    public RestoredStore Restore(BackupCatalog catalog, RestorePoint point, Action<int> progress)
-    {
-        IReadOnlyList<ArchiveFile> plan = catalog.Plan(point);
-        (KvStore store, EntryId last) = Read(plan[0], reader =>
-        {
-            KvStore loaded = BackupFile.Load(reader, plan[0].Path, progress);
-            CheckName(plan[0], after: null, loaded.Current.Revision);
-            return (loaded, reader.Metadata.LastIncluded);
-        });
-        ChangeArchiveReplayer replay = new(store, point.Revision, point.Time is { } time ? ArchiveFile.ToUnixMs(time) : long.MaxValue);
-        foreach (ArchiveFile file in plan.Skip(1))
-        {
-            try
-            {
-                (bool isWhole, EntryId entry) = Read(file, reader => (replay.Apply(OpenChanges(file, reader, progress)), reader.Metadata.LastIncluded));
-                last = entry.Index > last.Index ? entry : last;
-                if (!isWhole)
-                {
-                    return new RestoredStore(store, last, IsNewest: false);
-                }
-            }
-            catch (BackupException damage) when (damage.Error != BackupError.Unavailable && catalog.Replaces(file))
-            {
-                // Restart the restore without the damaged file, because some of its changes may already have been applied.
-                store.Dispose();
-                return Restore(catalog with { Changes = [.. catalog.Changes.Where(other => other != file)] }, point, progress);
-            }
-        }
-
-        // The restore ran out of files before it reached the requested time. If a gap in the archive follows, changes that belong in the restore may be
-        // missing.
-        return point.Time is null || plan[^1].Revision == catalog.LastRevision
-            ? new RestoredStore(store, last, IsNewest: true) : throw catalog.GapAfter(plan[^1].Revision);
-    }
+    /// <summary>Builds the exact state of a restore point in memory, from the files of <see cref="BackupCatalog.Plan"/>. Does without an unreadable file if
+    /// other files lead to the same state.</summary>
+    /// <exception cref="BackupException">The state cannot be restored, or is in doubt. The message names the files or the revisions.</exception>
+    public RestoredStore Restore(BackupCatalog catalog, RestorePoint point, Action<int> progress) => new ArchiveRestore(this, point, progress).Run(catalog);
 
     /// <inheritdoc/>
     public void Dispose() => _target.Dispose();
 
-    private static ChangeArchiveReader OpenChanges(ArchiveFile file, SnapshotFileReader reader, Action<int> progress)
+    internal static ChangeArchiveReader OpenChanges(ArchiveFile file, SnapshotFileReader reader, Action<int> progress)
     {
         ChangeArchiveReader changes = new(() =>
         {
@@ -247,11 +232,31 @@ public sealed class BackupArchive : IDisposable
         return changes;
     }
 
-    private static void CheckName(ArchiveFile file, long? after, long revision)
+    internal static void CheckName(ArchiveFile file, long? after, long revision)
     {
         if ((after, revision) != (file.After, file.Revision))
         {
             throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"It ends at revision {revision}, and does not match its name."));
+        }
+    }
+
+    /// <summary>The change files that end at or after one revision and before another, in no particular order.</summary>
+    internal List<ArchiveFile> ListChanges(ClusterId cluster, long from, long to) => Use(() => Changes(cluster, from, to).ToList());
+
+    /// <summary>Reads a whole file and checks its checksums. Unlike <see cref="Verify"/>, does not load a backup's leases into memory.</summary>
+    /// <returns>The file that a file of changes links to, or null.</returns>
+    internal ArchiveFile? Check(ArchiveFile file, Action<int> progress) => Read(file, reader =>
+    {
+        string? previous = file.After is null ? null : OpenChanges(file, reader, progress).Previous;
+        ReadToEnd(reader, progress);
+        return ArchiveFile.Parse(file.Cluster, previous ?? "", 0);
+    });
+
+    private static void ReadToEnd(SnapshotFileReader reader, Action<int> progress)
+    {
+        for (int bytes; (bytes = reader.ReadBlock().Length) > 0;)
+        {
+            progress(bytes);
         }
     }
 
@@ -273,7 +278,7 @@ public sealed class BackupArchive : IDisposable
         {
             // Keep a change file if it is intact, even though its write reported a failure. Deleting an intact file could leave a gap, because another node may
             // already have archived later changes.
-            _failed.FindAll(file => !IsIntactChanges(file)).ForEach(file => _target.Delete(file.Path));
+            _failed.FindAll(file => file.After is null || !IsIntact(file)).ForEach(file => _target.Delete(file.Path));
             _failed.Clear();
         }
         catch (Exception failure) when (failure is BackupException or IOException or UnauthorizedAccessException)
@@ -283,14 +288,11 @@ public sealed class BackupArchive : IDisposable
         }
     }
 
-    private bool IsIntactChanges(ArchiveFile file) =>
-        Changes(file.Cluster, ArchiveFile.FirstNameOf(file.Revision), LastName).Any(found => found.Name == file.Name) && IsIntact(file, _ => { });
-
-    private bool IsIntact(ArchiveFile file, Action<int> progress)
+    private bool IsIntact(ArchiveFile file)
     {
         try
         {
-            Verify(file, progress);
+            Check(file, _ => { });
             return true;
         }
         catch (BackupException damage) when (damage.Error != BackupError.Unavailable)
@@ -299,32 +301,120 @@ public sealed class BackupArchive : IDisposable
         }
     }
 
-    /// <summary>Enumerates the change files whose names sort between the two bounds, in no particular order.</summary>
-    private IEnumerable<ArchiveFile> Changes(ClusterId cluster, string after, string before) =>
-        _target.List(ArchiveFile.FolderOf(cluster, isFull: false), after, before).Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes))
-            .OfType<ArchiveFile>().Where(file => file.After is not null);
-
-    private List<ArchiveFile> List(ClusterId cluster, bool isFull, string after) => Use(() =>
+    private BackupCatalog List(ClusterId cluster, BackupManifest? known) => Use(() =>
     {
-        (string Name, long Bytes)[] found = [.. _target.List(ArchiveFile.FolderOf(cluster, isFull), after, LastName)];
-        HashSet<string> names = [.. found.Select(file => file.Name)];
-        HashSet<string> failed = [.. _failed.Select(file => file.Name)];
         DeleteFailed();
-        return found.OrderBy(file => file.Name, StringComparer.Ordinal).Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes)).OfType<ArchiveFile>()
-            .Where(file => isFull == (file.After is null) && !failed.Contains(file.Name))
-            .Select(file => isFull && names.Contains(file.Name + ArchiveFile.VerifiedSuffix) ? file with { IsVerified = true } : file).ToList();
+        BackupManifest? found = ReadManifest(cluster, out bool isDamaged);
+        BackupManifest named = known is null ? found ?? new(cluster) : found?.Merge(known) ?? known;
+        HashSet<ArchiveFile> missing = [];
+        IEnumerable<ArchiveFile> listed = ListBackups(cluster).Select(file => file with { IsVerified = file.IsVerified || named.Keeps(file) });
+        SortedSet<ArchiveFile> backups = new(listed, ArchiveFile.ByName);
+        foreach (ArchiveFile backup in named.Backups)
+        {
+            Find(backup with { IsVerified = true }, backups, missing);
+        }
+
+        long from = known is null ? named.FirstRevision
+            : backups.LastOrDefault(backup => named.Keeps(backup) && !named.Lost.Contains(backup))?.Revision ?? named.FirstRevision;
+        SortedSet<ArchiveFile> changes = new(Changes(cluster, from, long.MaxValue).Except(_failed), ArchiveFile.ByName);
+        if (named.Last?.Revision >= from)
+        {
+            Find(named.Last, changes, missing);
+        }
+
+        FollowLinks(changes, missing, Math.Max(from, backups.Min?.Revision ?? 0));
+
+        // A running node may have pruned files since the manifest was read.
+        BackupManifest newest = missing.Count == 0 ? named : ReadManifest(cluster, out _)?.Merge(named) ?? named;
+        return new BackupCatalog(cluster, [.. backups], [.. changes])
+        {
+            Manifest = found,
+            Missing = [.. missing.Where(newest.Keeps).Order(ArchiveFile.ByName)],
+            IsManifestLost = isDamaged || (found is null && changes.Max is { } last && LinkOf(last) is not null),
+        };
     });
 
-    /// <summary>If the archive has an encryption key, it refuses unencrypted files, because anybody with write access to the target could forge them.</summary>
-    private string? KeyError(ArchiveFile file) => (file.KeyId, _keys) switch
+    /// <summary>Adds the files that the listing left out, from the newest back to a revision.</summary>
+    private void FollowLinks(SortedSet<ArchiveFile> changes, HashSet<ArchiveFile> missing, long from)
     {
-        (null, not null) => "is not encrypted. If you trust it, leave out the key file",
-        (not null, null) => "is encrypted. Give the key file",
-        ({ } id, { } keys) when !keys.Has(id) => $"was encrypted with key {id}, which is not in the key file. The file's first key is {keys.Id}",
-        _ => null,
-    };
+        HashSet<long> ends = [.. changes.Where(file => file.After < file.Revision).Select(file => file.Revision)];
+        for (Stack<ArchiveFile> pending = new(changes); pending.TryPop(out ArchiveFile? file);)
+        {
+            if (file.After > from && !ends.Contains(file.After.Value)
+                && ArchiveFile.Parse(file.Cluster, LinkOf(file) ?? "", 0) is { After: not null } previous && previous.Revision >= from
+                && Find(previous, changes, missing))
+            {
+                pending.Push(previous);
+            }
+        }
+    }
 
-    private T Read<T>(ArchiveFile file, Func<SnapshotFileReader, T> read) => Use(() =>
+    /// <returns>See <see cref="ChangeArchiveReader.Previous"/>; also null if the file cannot be read.</returns>
+    private string? LinkOf(ArchiveFile file)
+    {
+        try
+        {
+            return Read(file, reader => OpenChanges(file, reader, _ => { }).Previous);
+        }
+        catch (BackupException damage) when (damage.Error != BackupError.Unavailable)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Asks the target for a file by its name, unless it is in one of the sets. Then adds it to one of them.</summary>
+    /// <returns>True if the file was added to <paramref name="existing"/>.</returns>
+    private bool Find(ArchiveFile file, SortedSet<ArchiveFile> existing, HashSet<ArchiveFile> missing)
+    {
+        if (existing.Contains(file) || missing.Contains(file))
+        {
+            return false;
+        }
+
+        try
+        {
+            using IReadableFile stored = _target.Open(file.Path);
+            return existing.Add(file with { Bytes = stored.LengthBytes });
+        }
+        catch (BackupException absent) when (absent.Error == BackupError.NotFound)
+        {
+            missing.Add(file);
+            return false;
+        }
+    }
+
+    private BackupManifest? ReadManifest(ClusterId cluster, out bool isDamaged)
+    {
+        try
+        {
+            using IReadableFile stored = _target.Open(new BackupManifest(cluster).Path);
+            byte[] bytes = new byte[Math.Min(stored.LengthBytes, BackupManifest.MaxBytes)];
+            BackupManifest? manifest = BackupManifest.Decode(cluster, bytes.AsSpan(0, stored.Read(0, bytes)));
+            isDamaged = manifest is null;
+            return manifest;
+        }
+        catch (BackupException absent) when (absent.Error == BackupError.NotFound)
+        {
+            isDamaged = false;
+            return null;
+        }
+    }
+
+    /// <inheritdoc cref="ListChanges"/>
+    private IEnumerable<ArchiveFile> Changes(ClusterId cluster, long from, long to) => from >= to ? [] : _target
+        .List(ArchiveFile.FolderOf(cluster, isFull: false), ArchiveFile.FirstNameOf(from), to == long.MaxValue ? LastName : ArchiveFile.FirstNameOf(to))
+        .Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes)).OfType<ArchiveFile>().Where(file => file.After is not null);
+
+    /// <summary>The full backups that the target lists, in no particular order.</summary>
+    private List<ArchiveFile> ListBackups(ClusterId cluster)
+    {
+        (string Name, long Bytes)[] found = [.. _target.List(ArchiveFile.FolderOf(cluster, isFull: true), after: "", LastName)];
+        HashSet<string> names = [.. found.Select(file => file.Name)];
+        return [.. found.Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes)).OfType<ArchiveFile>().Where(file => file.After is null)
+            .Except(_failed).Select(file => file with { IsVerified = names.Contains(file.Name + ArchiveFile.VerifiedSuffix) })];
+    }
+
+    internal T Read<T>(ArchiveFile file, Func<SnapshotFileReader, T> read) => Use(() =>
     {
         try
         {

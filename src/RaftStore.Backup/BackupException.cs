@@ -12,6 +12,9 @@ public enum BackupError
     /// <summary>A file is damaged, or was written with another key.</summary>
     Unreadable,
 
+    /// <summary>The files do not prove which state the store had at the requested point.</summary>
+    InDoubt,
+
     /// <summary>The target is down, full or refuses access. A retry may help.</summary>
     Unavailable,
 }

@@ -3,17 +3,18 @@ namespace RaftStore.Backup;
 /// <summary>A place that holds files: a directory, or a prefix in an S3 bucket. Paths are relative to the target, with <c>/</c> between their parts.</summary>
 /// <remarks>Every method blocks, and reports a failure as a <see cref="BackupException"/>, a <see cref="StorageIoException"/> or an exception of
 /// <c>System.IO</c>. Not thread-safe.</remarks>
-internal abstract class BackupTarget : IDisposable
+public abstract class BackupTarget : IDisposable
 {
     /// <summary>The names of the target's top-level folders.</summary>
     public abstract IEnumerable<string> ListFolders();
 
-    /// <summary>Streams the files in a folder whose names sort between two names, in any order. A missing folder has no files.</summary>
+    /// <summary>Streams the files in a folder whose names sort between two names, in any order. A missing folder has no files. Some servers leave
+    /// out files that exist.</summary>
     /// <remarks>During the enumeration, the caller may delete files that were already returned.</remarks>
     public abstract IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before);
 
-    /// <summary>Creates a file. The file appears only after the <paramref name="write"/> callback has finished. When this method returns, the file is
-    /// durable.</summary>
+    /// <summary>Creates or replaces a file. The file appears only after the <paramref name="write"/> callback has finished. When this method returns, the
+    /// file is durable.</summary>
     public abstract void Write(string path, Action<SnapshotSink> write);
 
     /// <summary>Opens a file. A missing file causes <see cref="BackupError.NotFound"/>, either now or when the file is read.</summary>
@@ -25,6 +26,7 @@ internal abstract class BackupTarget : IDisposable
     /// <inheritdoc/>
     public abstract void Dispose();
 
+    /// <summary>True if a name sorts between two others.</summary>
     protected static bool IsBetween(string name, string after, string before) =>
         string.CompareOrdinal(name, after) > 0 && string.CompareOrdinal(name, before) < 0;
 }
@@ -47,7 +49,7 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
     public override void Write(string path, Action<SnapshotSink> write)
     {
         string folder = Path.GetDirectoryName(PathOf(path))!;
-        string cluster = Path.GetDirectoryName(folder)!;
+        string cluster = PathOf(path.Split('/')[0]);
         if (!files.DirectoryExists(folder))
         {
             files.CreateDirectory(folder);

@@ -1,4 +1,3 @@
-using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Archive;
@@ -22,15 +21,18 @@ public sealed record ChangeArchiveHeader(long AfterRevision, long Revision, long
 ///  16  i64  the fields of ChangeArchiveHeader, in their order
 ///  64  the records of the settings, the users, the rules version, the quotas (without usage) and the deleted accounts,
 ///      as of the last change; then the changes, oldest first
+///      From rules version 7, the records also hold the leaders' clocks, one link, and the recent changes of tables.
 ///
 /// record
 ///   0  u32  the table's id
 ///   4  u32  bytes of the record
 ///   8  the record, as in a snapshot
+///      id 1001, the link: the name of the previous file, in UTF-8; empty if there is none
+///      id 1002, a change of tables: i64 index, i64 revision, i64 time of day. See TableChangeLog
 ///
 /// change
 ///   0  i64  revision
-///   8  i64  time, in milliseconds since 1970
+///   8  i64  with an attribution, the cluster time; otherwise a time of day by which the change had been made, in milliseconds since 1970
 ///  16  i64  version; 0 marks a deletion
 ///  24  i64  lease; 0 for none, and in a deletion
 ///  32  u32  bytes of the key; the top bit is set if an attribution follows
@@ -48,16 +50,18 @@ internal static class ChangeArchiveFormat
     internal const int ChangeBytes = 40;
     internal const int LeaseBytes = 24;
     internal const uint AttributedFlag = 1U << 31;
+    internal const uint LinkId = 1001;
+    internal const uint TableChangeId = 1002;
+    internal const int TableChangeBytes = 24;
 
     internal static ReadOnlySpan<byte> Magic => "RSKVCHGS"u8;
 
     /// <summary>The tables that are archived with the changes. All other tables are left out, because they change constantly and a restore does not need
     /// them.</summary>
-    internal static TableView[] TablesOf(KvView view) =>
-    [
-        view.Table<SettingsView>(), view.Table<AuthView>(), view.Table<RulesVersionView>(), view.Table<QuotasView>().WithoutUsage(),
-        view.Table<FormerAccountsView>(),
-    ];
+    internal static TableView[] TablesOf(TableViews all) =>
+        [all.Get<SettingsView>(), all.Get<AuthView>(), all.Get<RulesVersionView>(), all.Get<QuotasView>().WithoutUsage(), all.Get<FormerAccountsView>()];
+
+    internal static UInt128 HashOfTables(TableViews all) => new TableViews(TablesOf(all)).Hash;
 
     /// <summary>Packs two u32 fields into one i64 field.</summary>
     internal static long Pack(uint first, int second) => ((long)second << 32) | first;

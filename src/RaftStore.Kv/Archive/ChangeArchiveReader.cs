@@ -1,8 +1,10 @@
+using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Archive;
 
 /// <summary>One archived change. The key and the value are valid until the next change is read.</summary>
+/// <param name="TimeMs">With an attribution, the cluster time. Otherwise a time of day by which the change had been made.</param>
 /// <param name="Version">The key's version; 0 for a deletion.</param>
 /// <param name="Lease">The key's lease, or null. The lease's TTL is 0 if the lease had already ended when the change was archived.</param>
 internal readonly record struct ArchivedChange(
@@ -41,18 +43,31 @@ public sealed class ChangeArchiveReader
         for (; records > 0; records--)
         {
             (uint id, uint recordBytes) = ChangeArchiveFormat.Unpack(ChangeArchiveFormat.NumberAt(Read(ChangeArchiveFormat.RecordHeaderBytes).Span, 0));
-            if (recordBytes > TableView.MaxRecordBytes || Tables.Find(id) is not { } table || !table.TryRestore(Read((int)recordBytes).Span))
+            if (recordBytes > TableView.MaxRecordBytes || !TryRestore(id, Read((int)recordBytes).Span))
             {
                 throw Invalid($"A record of {recordBytes} bytes does not fit table {id}. If a newer RaftStore wrote the file, use that version.");
             }
+        }
+
+        if (TableChanges.Count == 0)
+        {
+            // Before rules version 7, the tables may have changed at any point up to the end of the list.
+            TableChanges.Add(new TableChange(Header.AppliedIndex, Header.Revision, TimeMs: 0));
         }
     }
 
     /// <summary>Describes the list.</summary>
     public ChangeArchiveHeader Header { get; }
 
-    /// <summary>The settings, the users, the rules version and the quotas at the end of the list.</summary>
+    /// <summary>The name of the file with the changes before these; empty if there is none, and null if the list is from before rules version 7.</summary>
+    public string? Previous { get; private set; }
+
+    /// <summary>The settings, the users, the rules version, the quotas and the leaders' clocks at the end of the list.</summary>
     internal StateTableSet Tables { get; } = new();
+
+    /// <summary>When the tables changed since the store reached <see cref="ChangeArchiveHeader.AfterRevision"/>; see
+    /// <see cref="TableChangeLog.Changes"/>.</summary>
+    internal List<TableChange> TableChanges { get; } = [];
 
     /// <summary>Validates the remaining changes without applying them.</summary>
     public void ReadToEnd()
@@ -91,6 +106,22 @@ public sealed class ChangeArchiveReader
     }
 
     internal static FormatException Invalid(FormattableString why) => new(FormattableString.Invariant(why));
+
+    private bool TryRestore(uint id, ReadOnlySpan<byte> record)
+    {
+        switch (id)
+        {
+            case ChangeArchiveFormat.LinkId:
+                Previous = Encoding.UTF8.GetString(record);
+                return true;
+            case ChangeArchiveFormat.TableChangeId when record.Length == ChangeArchiveFormat.TableChangeBytes:
+                long timeMs = ChangeArchiveFormat.NumberAt(record, 2);
+                TableChanges.Add(new TableChange(ChangeArchiveFormat.NumberAt(record, 0), ChangeArchiveFormat.NumberAt(record, 1), timeMs));
+                return timeMs is >= 0 and <= Attribution.MaxTimeMs;
+            default:
+                return Tables.Find(id)?.TryRestore(record) == true;
+        }
+    }
 
     private KvLease ReadLease(long id)
     {

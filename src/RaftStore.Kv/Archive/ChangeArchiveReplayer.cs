@@ -7,9 +7,9 @@ using RaftStore.Kv.Tables;
 namespace RaftStore.Kv.Archive;
 
 /// <summary>Rolls a store from a backup forward, by applying archived changes up to a revision or a time. Not thread-safe.</summary>
-/// <remarks>Keys keep their original revisions, versions and leases. Each revision is applied completely or not at all. Each archived change list also holds a
-/// copy of the users and settings. The replay restores the newest copy that was written at or before the target time. Lease renewals, locks and logins are not
-/// archived, so their state at the target time is unknown. The replay therefore removes all locks and logins. Leases that have keys are renewed, and all other
+/// <remarks>Keys keep their original revisions, versions and leases. Each revision is applied completely or not at all. Each list also holds a copy of the
+/// users and settings, and says when they changed. The replay takes the copy that was in force at the target. Lease renewals, locks and logins are not
+/// archived, so their state at the target is unknown. The replay therefore removes all locks and logins. Leases that have keys are renewed, and all other
 /// leases are removed. The replay compacts history as it goes, so it needs no more memory than a node.</remarks>
 public sealed class ChangeArchiveReplayer
 {
@@ -22,21 +22,27 @@ public sealed class ChangeArchiveReplayer
 
     private readonly KvStore _store;
     private readonly KvState _state;
-    private readonly long _lastRevision;
-    private readonly long _lastTimeMs;
+    private readonly ReplayTarget _target;
+
+    // Lists whose tables are newer than the store's, and have not been found to lie before the target. Oldest first.
+    private readonly List<ChangeArchiveReader> _laterTables = [];
+
+    // The log index, in the original cluster, at which the store's users and settings were in force.
+    private long _tablesIndex;
 
     // All changes up to this revision have been applied. The store's revision can be lower than this field if a change list ends with revisions that changed no
     // key. The replay skips those trailing revisions if they might be later than the target time.
     private long _covered;
 
+    // The last revision that is known to lie before the target.
+    private long _applied;
+
     /// <summary>Prepares a store for the replay. The replayer needs exclusive access to the store.</summary>
-    /// <param name="lastRevision">The last revision to apply; at least the store's revision.</param>
-    /// <param name="lastTimeMs">The target time, in milliseconds since 1970. The replay stops before the first revision that is later than the target
-    /// time.</param>
-    public ChangeArchiveReplayer(KvStore store, long lastRevision = long.MaxValue, long lastTimeMs = long.MaxValue)
+    /// <param name="target">Where to stop; at or after the store's state.</param>
+    public ChangeArchiveReplayer(KvStore store, ReplayTarget target)
     {
-        (_store, _state, _lastRevision, _lastTimeMs) = (store, store.State, lastRevision, lastTimeMs);
-        (AppliedIndex, _covered) = (_state.AppliedIndex, _state.Revision);
+        (_store, _state, _target) = (store, store.State, target);
+        (_tablesIndex, _covered, _applied) = (_state.AppliedIndex, _state.Revision, _state.Revision);
         _state.Tables.Get<LoginTable>().Clear();
 
         // The replay does not advance cluster time, so the backup's clocks would misplace the replayed revisions.
@@ -52,70 +58,64 @@ public sealed class ChangeArchiveReplayer
         EndRevision(publishes: true);
     }
 
-    /// <summary>The log index, in the original cluster, from which the restored users and settings date.</summary>
-    public long AppliedIndex { get; private set; }
+    /// <summary>The revisions that the store may have had at the target time, if the times of changes leave a choice. The replay stops at the first.</summary>
+    public (long First, long Last)? KeysInDoubt { get; private set; }
 
-    /// <summary>Applies the changes that the store lacks, up to the target revision or time. Always reads the whole change list, and then makes the new state
-    /// visible to readers.</summary>
-    /// <returns>False if the replay has reached its target, so the caller must not apply further change lists. The target is reached when a list goes beyond
-    /// the target revision, or has a change after the target time. A list that was merely written after the target time does not end the replay, because its
-    /// author may have been partitioned and missed earlier changes.</returns>
+    /// <summary>If the archive lacks the users and settings that were in force at the target: the revisions between which they changed. The replay keeps the
+    /// earlier ones.</summary>
+    public (long First, long Last)? TablesInDoubt
+    {
+        get
+        {
+            foreach (ChangeArchiveReader list in _laterTables)
+            {
+                TableChange[] changes = [.. Unused(list)];
+                bool hasUnknownChanges = list == _laterTables[0] && list.TableChanges[0].Index > _tablesIndex;
+                if (hasUnknownChanges || Array.Exists(changes, change => OrderOf(change, list) != ReplayOrder.After))
+                {
+                    return (hasUnknownChanges ? list.Header.AfterRevision : changes[0].Revision, changes[^1].Revision);
+                }
+            }
+
+            return null;
+        }
+    }
+
+    /// <summary>Applies the changes that the store lacks, up to the target. Always reads the whole list, and then makes the new state visible to
+    /// readers.</summary>
+    /// <returns>False if the list has a revision after the target, so the caller must not apply further lists. A list that was merely written after the target
+    /// time does not end the replay, because its author may have been partitioned and missed earlier changes.</returns>
     /// <exception cref="FormatException">The change list is invalid or too old, begins after the store's revision, or does not continue the backup's history.
     /// A failed replay leaves the store unusable.</exception>
     public bool Apply(ChangeArchiveReader changes)
     {
         ChangeArchiveHeader header = changes.Header;
-        long known = _state.Revision;
+        if (KeysInDoubt is not null)
+        {
+            return SkipChangesInDoubt(changes, first: null);
+        }
+
         if (header.AfterRevision > _covered)
         {
             throw ChangeArchiveReader.Invalid($"The changes of revisions {_covered + 1} to {header.AfterRevision} are missing.");
         }
 
-        bool isInTime = header.TimeMs <= _lastTimeMs;
-        long end = Math.Min(header.Revision, _lastRevision);
-        BeginRevision(known + 1);
-        while (changes.TryRead(out ArchivedChange change))
-        {
-            if (change.Revision > _state.Revision)
-            {
-                if (change.Revision > _lastRevision || change.TimeMs > _lastTimeMs)
-                {
-                    end = Math.Min(end, change.Revision - 1);
-                    changes.ReadToEnd();
-                    break;
-                }
-
-                EndRevision(publishes: _state.AppliedIndex % ReclaimInterval == 0);
-
-                // Archived changes may depend on the rules version of their list. If the list raises the rules version, restore its users, settings and other
-                // tables even if it was written after the target time.
-                if (isInTime || changes.Tables.Get<RulesVersionTable>().Version > _state.Rules)
-                {
-                    UseTables(changes);
-                }
-
-                BeginRevision(change.Revision);
-            }
-
-            if (change.Revision > known)
-            {
-                Apply(change);
-            }
-        }
+        BeginRevision(_state.Revision + 1);
+        ArchivedChange? next = ApplyUpToTarget(changes);
 
         // Some revisions change no key, such as those created by lock operations.
-        bool isWhole = end == header.Revision;
+        long end = Math.Min(next?.Revision - 1 ?? header.Revision, _target.Revision);
         _covered = Math.Max(_covered, end);
-        _state.BumpRevision(isInTime ? end : 0);
-        if (isWhole && isInTime)
-        {
-            UseTables(changes);
-        }
-
+        _state.BumpRevision(header.TimeMs <= _target.TimeMs ? end : 0);
+        UseTablesUpToTarget(changes);
         RulesVersionTable.RequireSupported(_state.Tables, hasKeys: _state.Totals.Versions > 0);
         EndRevision(publishes: true);
-        return _state.Revision != header.Revision || _state.Totals.LiveKeys == header.Keys
-            ? isWhole : throw Diverged($"revision {header.Revision} has {_state.Totals.LiveKeys} keys instead of {header.Keys}");
+        if (_state.Revision == header.Revision && _state.Totals.LiveKeys != header.Keys)
+        {
+            throw Diverged($"revision {header.Revision} has {_state.Totals.LiveKeys} keys instead of {header.Keys}");
+        }
+
+        return next is null ? end == header.Revision : SkipChangesInDoubt(changes, next);
     }
 
     private static FormatException Diverged(FormattableString how) =>
@@ -138,11 +138,96 @@ public sealed class ChangeArchiveReplayer
         }
     }
 
+    /// <returns>The first change that was not applied; null at the end of the list.</returns>
+    private ArchivedChange? ApplyUpToTarget(ChangeArchiveReader changes)
+    {
+        long known = _state.Revision;
+        while (changes.TryRead(out ArchivedChange change))
+        {
+            if (change.Revision > _state.Revision)
+            {
+                if (_target.OrderOf(change) != ReplayOrder.Before)
+                {
+                    return change;
+                }
+
+                EndRevision(publishes: _state.AppliedIndex % ReclaimInterval == 0);
+
+                // The change may depend on the rules version of its list, even if the list's other tables are from after the target.
+                if (_state.Rules == RulesVersion.None)
+                {
+                    UseTables(changes);
+                }
+
+                _state.Rules = change.Attribution.IsKnown && _state.Rules < RulesVersion.V7 ? RulesVersion.V7 : _state.Rules;
+                BeginRevision(_applied = change.Revision);
+            }
+
+            if (change.Revision > known)
+            {
+                Apply(change);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Reads the rest of a list, and finds out how far the doubt about the target time reaches.</summary>
+    /// <returns>True if it may reach into the next list.</returns>
+    private bool SkipChangesInDoubt(ChangeArchiveReader changes, ArchivedChange? first)
+    {
+        ArchivedChange change = first.GetValueOrDefault();
+        bool isDated = true;
+        for (bool hasChange = first is not null || changes.TryRead(out change); hasChange; hasChange = changes.TryRead(out change))
+        {
+            if (change.Revision > (KeysInDoubt?.Last ?? _state.Revision))
+            {
+                if (_target.OrderOf(change) == ReplayOrder.After)
+                {
+                    changes.ReadToEnd();
+                    return false;
+                }
+
+                (KeysInDoubt, isDated) = ((_covered, change.Revision), change.Attribution.IsKnown);
+            }
+        }
+
+        // A change without a time is never known to be later than the target, so name only those up to the first list that was written after it.
+        return isDated;
+    }
+
+    /// <summary>The list's changes of tables that the store does not have.</summary>
+    private IEnumerable<TableChange> Unused(ChangeArchiveReader list) => list.TableChanges.Where(change => change.Index > _tablesIndex);
+
+    /// <summary>The revisions around a change of tables tell its order. Only a change at the restored revision needs its time.</summary>
+    private ReplayOrder OrderOf(TableChange change, ChangeArchiveReader list) =>
+        change.Revision < _applied ? ReplayOrder.Before : change.Revision > _covered ? ReplayOrder.After : _target.OrderOf(change, list.Header.TimeMs);
+
+    private void UseTablesUpToTarget(ChangeArchiveReader changes)
+    {
+        if (changes.Header.AppliedIndex <= _tablesIndex)
+        {
+            return;
+        }
+
+        // A list leaves out the changes from before its first revision. So one that names no change is usable only if the lists before it were.
+        _laterTables.Add(changes);
+        foreach (ChangeArchiveReader list in _laterTables.ToArray().Where(list => list.Header.AppliedIndex > _tablesIndex))
+        {
+            if (ChangeArchiveFormat.HashOfTables(list.Tables.Freeze()) == ChangeArchiveFormat.HashOfTables(_state.Tables.Freeze()) ? list == _laterTables[0]
+                : Unused(list).All(change => OrderOf(change, list) == ReplayOrder.Before) && (list == _laterTables[0] || Unused(list).Any()))
+            {
+                UseTables(list);
+                _laterTables.RemoveAll(earlier => earlier.Header.AppliedIndex <= _tablesIndex);
+            }
+        }
+    }
+
     private void UseTables(ChangeArchiveReader changes)
     {
-        if (changes.Header.AppliedIndex > AppliedIndex)
+        if (changes.Header.AppliedIndex > _tablesIndex)
         {
-            AppliedIndex = changes.Header.AppliedIndex;
+            _tablesIndex = changes.Header.AppliedIndex;
             _state.Limits = changes.Tables.Get<SettingsTable>().Limits;
             _state.Rules = changes.Tables.Get<RulesVersionTable>().Version;
             _state.Auth.CopyFrom(changes.Tables.Get<AuthTable>());

@@ -1,5 +1,6 @@
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
+using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Archive;
@@ -10,22 +11,22 @@ public static class ChangeArchiveWriter
     /// <summary>Bytes to copy under the read lock at a time: about a hundred changes.</summary>
     private const int BatchBytes = 16 << 10;
 
-    /// <summary>A hash of the settings, the users, the rules version and the limits of quotas. Settings, users, rules and quotas can all change without
-    /// creating a revision.</summary>
-    public static UInt128 HashOfTables(KvView view) => new TableViews(ChangeArchiveFormat.TablesOf(view)).Hash;
+    /// <summary>A hash of what a list holds besides the changes of keys: the settings, the users, the rules version, the limits of quotas and the leaders'
+    /// clocks. All of them can change without creating a revision.</summary>
+    public static UInt128 HashOfTables(KvView view) => ChangeArchiveFormat.HashOfTables(view.Summary.Tables) ^ view.Table<ClockView>().History.Hash;
 
     /// <summary>Writes all changes after a revision, up to the reader's revision. Runs lazily, and yields the number of bytes written in each step.</summary>
     /// <param name="after">The revision after which to start. This revision must be at least <see cref="KvReader.FirstChange"/> minus 1, and at most the
     /// reader's revision.</param>
     /// <param name="nowMs">The wall clock, in milliseconds since 1970.</param>
-    /// <param name="timeOf">Converts a change's revision and cluster time to milliseconds since 1970. Called under the store's read lock.</param>
+    /// <param name="previous">The name of the file that holds the changes before these; empty if there is none.</param>
     /// <exception cref="RevisionCompactedException">The reader has expired, because it kept compacted changes in memory for too long.</exception>
-    public static IEnumerable<int> Write(KvReader reader, long after, long nowMs, Func<long, long, long> timeOf, IBufferWriter<byte> target)
+    public static IEnumerable<int> Write(KvReader reader, long after, long nowMs, string previous, IBufferWriter<byte> target)
     {
         (KvView view, VersionStore store, long position) = (reader.View, reader.Store, reader.FindFirstChange(after));
         LeasesView leases = view.Table<LeasesView>();
         ArrayBufferWriter<byte> batch = new(2 * BatchBytes);
-        WriteHeader(batch, new ChangeArchiveHeader(after, view.Revision, view.AppliedIndex, nowMs, view.KeyCount, view.ChangeCount - position), view);
+        WriteHeader(batch, new(after, view.Revision, view.AppliedIndex, nowMs, view.KeyCount, view.ChangeCount - position), view, previous);
         do
         {
             CopyBatch();
@@ -41,16 +42,20 @@ public static class ChangeArchiveWriter
             for (; position < view.ChangeCount && batch.WrittenCount < BatchBytes; position++)
             {
                 KvItemSpan change = store.EventAt(position).AsSpan();
-                WriteChange(batch, change, timeOf(change.ModRevision, change.Stamp.ClusterTimeMs), leases);
+                WriteChange(batch, change, change.Stamp.Attribution.IsKnown ? change.Stamp.ClusterTimeMs : nowMs, leases);
             }
         }
     }
 
-    private static void WriteHeader(IBufferWriter<byte> target, ChangeArchiveHeader header, KvView view)
+    private static void WriteHeader(IBufferWriter<byte> target, ChangeArchiveHeader header, KvView view, string previous)
     {
-        TableView[] tables = ChangeArchiveFormat.TablesOf(view);
+        // Builds that know only older rules cannot read the newer records, and a cluster may still go back to such a build.
+        bool isV7 = view.Rules >= RulesVersion.V7;
+        TableView[] tables = [.. ChangeArchiveFormat.TablesOf(view.Summary.Tables), .. isV7 ? [view.Table<ClockView>()] : Array.Empty<TableView>()];
+        TableChange[] tableChanges = isV7 ? TableChangeLog.Since(view.TableChanges, header.AfterRevision) : [];
+        int records = (int)tables.Sum(table => table.Count) + tableChanges.Length + (isV7 ? 1 : 0);
         target.Write(ChangeArchiveFormat.Magic);
-        ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(ChangeArchiveFormat.Format, (int)tables.Sum(table => table.Count)),
+        ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(ChangeArchiveFormat.Format, records),
             header.AfterRevision, header.Revision, header.AppliedIndex, header.TimeMs, header.Keys, header.Changes);
         foreach (TableView table in tables)
         {
@@ -59,6 +64,19 @@ public static class ChangeArchiveWriter
                 ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(table.Id, record.Length));
                 target.Write(record.Span);
             }
+        }
+
+        foreach (TableChange change in tableChanges)
+        {
+            ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(ChangeArchiveFormat.TableChangeId, ChangeArchiveFormat.TableChangeBytes),
+                change.Index, change.Revision, change.TimeMs);
+        }
+
+        if (isV7)
+        {
+            byte[] link = Encoding.UTF8.GetBytes(previous);
+            ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(ChangeArchiveFormat.LinkId, link.Length));
+            target.Write(link);
         }
     }
 

@@ -9,12 +9,13 @@ namespace RaftStore.Kv.Reads;
 /// key or value in memory. Keys and values are read through a <see cref="KvReader"/>.</summary>
 public sealed class KvView
 {
-    internal KvView(KvState state, ReaderRegistry readers, StateHash[] recordedHashes)
+    internal KvView(KvState state, ReaderRegistry readers, StateHash[] recordedHashes, TableChange[] tableChanges)
     {
         Versions = state.Versions;
         Readers = readers;
         Summary = state.Summarize();
         RecordedHashes = recordedHashes;
+        TableChanges = tableChanges;
         ChangeCount = state.Versions.Events.End;
         KeyCount = state.Totals.LiveKeys;
         HasBacklog = state.HasBacklog;
@@ -95,6 +96,9 @@ public sealed class KvView
 
     /// <summary>The state hashes recorded at the last few multiples of <see cref="Store.KvStore.RecordedHashInterval"/>, newest last.</summary>
     public IReadOnlyList<StateHash> RecordedHashes { get; }
+
+    /// <inheritdoc cref="TableChangeLog.Changes"/>
+    internal TableChange[] TableChanges { get; }
 
     /// <summary>Everything except the versions.</summary>
     internal StateSummary Summary { get; }

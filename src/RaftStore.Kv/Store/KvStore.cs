@@ -27,6 +27,7 @@ public sealed class KvStore : IDisposable
 
     private readonly KvState _state;
     private readonly ReaderRegistry _readers = new();
+    private readonly TableChangeLog _tableChanges;
     private StateHash[] _recorded = [];
     private KvView _current;
     private long _memoryBytes;
@@ -43,6 +44,7 @@ public sealed class KvStore : IDisposable
     {
         _state = state;
         _entry = new ApplyContext(state);
+        _tableChanges = new TableChangeLog(state);
         _current = View();
         _memoryBytes = state.Versions.MemoryBytes;
     }
@@ -194,6 +196,7 @@ public sealed class KvStore : IDisposable
         }
 
         result = _entry.End();
+        _tableChanges.Update();
         Volatile.Write(ref _memoryBytes, _state.Versions.MemoryBytes);
         if (_state.AppliedIndex % RecordedHashInterval == 0)
         {
@@ -283,5 +286,5 @@ public sealed class KvStore : IDisposable
         }
     }
 
-    private KvView View() => new(_state, _readers, _recorded);
+    private KvView View() => new(_state, _readers, _recorded, _tableChanges.Changes);
 }

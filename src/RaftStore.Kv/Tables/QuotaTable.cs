@@ -74,6 +74,9 @@ internal sealed class QuotaTable : StateTable
         }
     }
 
+    /// <summary>A running count of the calls of <see cref="Set"/>. Not replicated.</summary>
+    internal long LimitChanges { get; private set; }
+
     /// <summary>Adds or replaces a quota, including its usage. Setting a quota that has no limits removes the prefix's quota.</summary>
     internal void Set(PrefixQuota quota)
     {
@@ -102,6 +105,7 @@ internal sealed class QuotaTable : StateTable
         }
 
         _view = new QuotasView(all, hash);
+        LimitChanges++;
     }
 
     internal override QuotasView Freeze()

@@ -6,8 +6,8 @@ using RaftStore.Node;
 
 namespace RaftStore.Services.Backup;
 
-/// <summary>Decides when this node takes a backup, archives changes and prunes, and reports failures. The scheduler exists only if <c>--backup-to</c> is
-/// set.</summary>
+/// <summary>Decides when this node takes a backup, archives changes, prunes and audits, and reports failures. The scheduler exists only if
+/// <c>--backup-to</c> is set.</summary>
 /// <remarks>The scheduler reads the backup target to learn what is already backed up, so a restart or a leader change loses no progress. Normally the leader
 /// takes the backups and archives the changes. A follower takes over if the files in its own backup target show that a backup or an archive is overdue (ADR
 /// 30). All work runs on one dedicated thread, so a target that hangs blocks nothing else. The public members are thread-safe.</remarks>
@@ -17,8 +17,11 @@ internal sealed class BackupScheduler
 {
     private const int MaxTickMs = 1000;
 
-    /// <summary>How often <see cref="BackupWriter.Watch"/> runs. The timestamps of archived changes are only as precise as this interval.</summary>
+    /// <summary>How often <see cref="BackupWriter.Watch"/> runs.</summary>
     private const int WatchIntervalMs = 100;
+
+    /// <summary>How much the audit reads per listing, on average. By default, this is at most 6 GB and 185,000 files a day.</summary>
+    private const int AuditBytes = 2 << 20;
 
     /// <summary>Before a follower takes over an overdue full backup, it waits for the expected upload time multiplied by this factor.</summary>
     private const int SlowestUpload = 10;
@@ -27,52 +30,66 @@ internal sealed class BackupScheduler
     /// block forever.</summary>
     private const int HangingMs = 60_000;
 
+    private const ConfigureAwaitOptions StayAndIgnoreTimeout = ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing;
+
     /// <summary>How long <see cref="DescribeAsync"/> waits for a new listing.</summary>
     private static readonly TimeSpan ListTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>How long a stopping node may take to archive its last changes.</summary>
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly NodeHost _host;
+    private readonly ReplicaHost _host;
     private readonly ServerSettings _settings;
     private readonly ILogger _log;
     private readonly BackupArchive _archive;
     private readonly BackupWriter _writer;
-    private readonly BackupJob _list, _changes, _backup, _prune;
-    private readonly CancellationTokenSource _stopping = new(), _aborted = new();
-    private readonly AutoResetEvent _wake = new(initialState: false);
+    private readonly BlockingThread _thread;
+    private readonly BackupJob _list, _changes, _backup, _prune, _audit;
+    private readonly CancellationTokenSource _aborted = new();
+    private readonly TaskCompletionSource _stopping = NewSignal();
+    private TaskCompletionSource _wake = NewSignal();
     private volatile TaskCompletionSource? _stopped;
     private TaskCompletionSource? _wantedList;
     private volatile bool _isLeader;
     private volatile bool _isWorking;
     private long _listedMs;
     private long _archivedMs;
-    private long _nextUnscheduledMs;
+    private long _nextAuditMs;
+
+    // The earliest time for a backup that is not scheduled, and the pause that led to it.
+    private (long AtMs, long PauseMs) _nextUnscheduled;
     private ArchiveFile? _justVerified;
     private string? _loggedError;
 
     // A follower waits for the leader to archive changes and to take backups. These fields record what the follower is waiting for, and since when.
     private (long Revision, long SinceMs) _expectedChanges;
     private (ArchiveFile? After, long SinceMs)? _expectedBackup;
+    private long? _damagedSinceMs;
 
+    /// <param name="thread">The thread to run on; null for a real one.</param>
+    /// <param name="target">The target to use in place of <c>--backup-to</c>, or null.</param>
     /// <exception cref="SettingsException">The backup target, the S3 endpoint or the encryption key file is not valid.</exception>
-    public BackupScheduler(NodeHost host, ServerSettings settings, ILoggerFactory loggers)
+    public BackupScheduler(ReplicaHost host, ServerSettings settings, ILoggerFactory loggers, BlockingThread? thread = null, BackupTarget? target = null)
     {
-        (_host, _settings, _log) = (host, settings, loggers.CreateLogger("RaftStore.Backup"));
+        (_host, _settings, _log, _thread) = (host, settings, loggers.CreateLogger("RaftStore.Backup"), thread ?? new BlockingThread());
         try
         {
-            _archive = new BackupArchive(settings.BackupTarget!, settings.BackupS3Endpoint, settings.BackupKeyFile, _aborted.Token);
+            _archive = target is not null ? new BackupArchive(target, settings.BackupTarget!, settings.BackupKeyFile)
+                : new BackupArchive(settings.BackupTarget!, settings.BackupS3Endpoint, settings.BackupKeyFile, _aborted.Token);
+            _archive.Keys?.RequireEncryptionKey();
+            _archive.Keys?.Warn = warning => BackupLog.WeakKey(_log, warning);
         }
         catch (BackupException invalid)
         {
             throw new SettingsException($"The --backup flags are not valid: {invalid.Message}.");
         }
 
-        _writer = new BackupWriter(host, settings, _archive, _log, _stopping.Token);
+        _writer = new BackupWriter(host, settings, _archive, _log, _thread, _stopping.Task);
         _list = new BackupJob("list", PollMs, () => NowMs >= _listedMs + PollMs, Refresh);
         _changes = new BackupJob("archive changes to", PollMs, AreChangesDue, WriteChanges);
         _backup = new BackupJob("back up to", Math.Min(settings.BackupIntervalMs, 300_000), IsBackupDue, WriteBackup);
         _prune = new BackupJob("delete old backups in", 300_000, () => _justVerified is not null, Prune);
+        _audit = new BackupJob("check the files in", 300_000, () => IsResponsible && NowMs >= _nextAuditMs, Audit);
     }
 
     /// <inheritdoc cref="BackupWriter.ArchivedRevision"/>
@@ -80,15 +97,26 @@ internal sealed class BackupScheduler
 
     /// <summary>Why backups are failing; null while they work.</summary>
     public string? Error => _isWorking && _writer.SilentMs > HangingMs ? $"{_archive.Location} does not respond"
-        : _list.Error ?? _backup.Error ?? _changes.Error ?? _prune.Error ?? (_writer.CanArchive || _writer.ArchivedRevision == 0 ? null
+        : _list.Error ?? _backup.Error ?? _changes.Error ?? _prune.Error ?? _audit.Error
+        ?? (_writer.Damage is { } damage ? $"{damage} in {_archive.Location}; the cluster is repairing that"
+        : _writer.CanArchive || ArchivedRevision == 0 ? null
         : !_writer.NeedsBackup ? "the newest backup does not match this node's --backup-key-file; archiving resumes with a backup that does"
         : FormattableString.Invariant($"the changes after revision {_writer.ArchivedRevision} were compacted; archiving resumes with the next backup"));
 
     /// <summary>When the newest verified backup was taken. Backups with a future timestamp are ignored, so that a wrong clock cannot postpone the next
     /// backup.</summary>
-    public DateTime? LastSuccess => _writer.Backups.Select(backup => (DateTime?)backup.Time).Where(time => time < DateTime.UtcNow.AddMinutes(1)).Max();
+    public DateTime? LastSuccess => _writer.Backups.Select(backup => (DateTime?)backup.Time).Where(time => time < Now.AddMinutes(1)).Max();
 
-    private static long NowMs => NodeClock.SystemMs;
+    private long NowMs => _host.Clock.NowMs;
+
+    private DateTime Now => _host.Time.GetUtcNow().UtcDateTime;
+
+    private bool IsStopping => _stopping.Task.IsCompleted;
+
+    /// <summary>True if this node audits and repairs the target without waiting for another. A follower does so if it has a target of its own.</summary>
+    private bool IsResponsible => _isLeader || _writer.WroteLast;
+
+    private bool IsRepairDue => IsResponsible || NowMs >= _damagedSinceMs + GraceMs;
 
     /// <summary>The backup status as of the last time the target was listed.</summary>
     private BackupStatus Status => new(_archive.Location, _settings.BackupIntervalMs, LastSuccess, Error, ArchivedRevision == 0 ? null : ArchivedRevision)
@@ -102,17 +130,18 @@ internal sealed class BackupScheduler
     /// <summary>How long a follower waits for the leader to do overdue backup work before doing the work itself. Each member waits for a different time, so
     /// that only one follower takes over the backups. Read replicas come last.</summary>
     private long GraceMs => _settings.BackupArchiveIntervalMs + PollMs
-        + (PollMs / 3 * _host.Members!.Members.Count(member => (member.IsReadReplica, member.Id.Value).CompareTo((_host.IsReadReplica, _host.Id.Value)) < 0));
+        + (PollMs / 3 * _host.StartedReplica.Status.Configuration.Members.Count(
+            member => (member.IsReadReplica, member.Id.Value).CompareTo((_host.IsReadReplica, _host.Id.Value)) < 0));
 
     /// <summary>Returns the backup status. A follower first lists the files in the backup target, unless it has just done so.</summary>
     public async Task<BackupStatus> DescribeAsync()
     {
         if (!_isLeader && _list.Error is null && NowMs >= Volatile.Read(ref _listedMs) + _settings.BackupArchiveIntervalMs)
         {
-            TaskCompletionSource listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            TaskCompletionSource listed = NewSignal();
             listed = Interlocked.CompareExchange(ref _wantedList, listed, null) ?? listed;
-            _wake.Set();
-            await listed.Task.WaitAsync(ListTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Volatile.Read(ref _wake).TrySetResult();
+            await listed.Task.WaitAsync(ListTimeout, _host.Time).ConfigureAwait(StayAndIgnoreTimeout);
         }
 
         return Status;
@@ -121,29 +150,36 @@ internal sealed class BackupScheduler
     /// <summary>Starts the thread. Call this method once, after the node has started.</summary>
     public void Start()
     {
-        _stopped = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        new Thread(Run) { Name = "raftstore-backup", IsBackground = true }.UnsafeStart();
+        _stopped = NewSignal();
+        _thread.Start("raftstore-backup", Run);
     }
 
     /// <summary>Abandons a running backup, and archives the last changes if the target responds quickly.</summary>
     /// <param name="isUrgent">True to stop at once, without waiting for the last changes to be archived.</param>
     public async Task StopAsync(bool isUrgent)
     {
-        await _stopping.CancelAsync();
-        _wake.Set();
-        await (_stopped?.Task ?? Task.CompletedTask).WaitAsync(isUrgent ? TimeSpan.Zero : StopTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await _aborted.CancelAsync();
+        _stopping.TrySetResult();
+        Volatile.Read(ref _wake).TrySetResult();
+        await (_stopped?.Task ?? Task.CompletedTask).WaitAsync(isUrgent ? TimeSpan.Zero : StopTimeout, _host.Time).ConfigureAwait(StayAndIgnoreTimeout);
+        Abort();
     }
+
+    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    private void Abort() => _aborted.Cancel();
 
     private void Run()
     {
-        using (new Timer(_ => _writer.Watch(), state: null, dueTime: 0, WatchIntervalMs))
+        using (_host.Time.CreateTimer(_ => _writer.Watch(), state: null, TimeSpan.Zero, TimeSpan.FromMilliseconds(WatchIntervalMs)))
         {
-            _listedMs = NowMs - PollMs;
-            while (!_stopping.IsCancellationRequested)
+            (_listedMs, _nextAuditMs) = (NowMs - PollMs, NowMs + PollMs);
+            while (!IsStopping)
             {
                 Step();
-                _wake.WaitOne(Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs));
+                if (_thread.Wait(_wake.Task, TimeSpan.FromMilliseconds(Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs))))
+                {
+                    Interlocked.Exchange(ref _wake, NewSignal());
+                }
             }
 
             // The whole cluster may be stopping, so no node can rely on another to archive the last changes.
@@ -168,7 +204,8 @@ internal sealed class BackupScheduler
 
         Attempt(_list);
         wanted?.SetResult();
-        Array.ForEach([_changes, _backup, _prune], Attempt);
+        _damagedSinceMs = _writer.Damage is null ? null : _damagedSinceMs ?? NowMs;
+        Array.ForEach([_changes, _backup, _prune, _audit], Attempt);
         if (!_isLeader)
         {
             _writer.ReleaseChanges();
@@ -221,11 +258,14 @@ internal sealed class BackupScheduler
     {
         _writer.ReleaseChanges();
         _listedMs = NowMs - PollMs;
+
+        // The target may be full of backups that the retention flags, which may have been lowered since, no longer select.
+        _justVerified ??= job == _backup && _writer.Backups is [.., var newest] ? newest : null;
         job.BackoffMs = Math.Min(job.MaxBackoffMs, Math.Max(MaxTickMs, 2 * job.BackoffMs));
         job.RetryMs = NowMs + job.BackoffMs;
         string reason = failure is RevisionCompactedException
             ? "the values overwritten meanwhile did not fit into --max-memory. Raise that or --backup-rate" : failure.Message.TrimEnd('.');
-        job.Error = failure is OperationCanceledException && _stopping.IsCancellationRequested ? job.Error : $"cannot {job.Verb} {_archive.Location}: {reason}";
+        job.Error = failure is OperationCanceledException && IsStopping ? job.Error : $"cannot {job.Verb} {_archive.Location}: {reason}";
     }
 
     /// <summary>Logs when backups begin to fail, and when they work again. Logging every failed retry would flood the log.</summary>
@@ -251,6 +291,11 @@ internal sealed class BackupScheduler
             return false;
         }
 
+        if (_writer.CanRepairFromHistory && IsRepairDue)
+        {
+            return true;
+        }
+
         long archived = _writer.ArchivedRevision;
         _expectedChanges = archived >= _expectedChanges.Revision ? (view.Revision, NowMs) : _expectedChanges;
         bool hasNewTables = ChangeArchiveWriter.HashOfTables(view) != _writer.ArchivedTables;
@@ -258,7 +303,7 @@ internal sealed class BackupScheduler
         {
             // ArchivedTables, the hash of the archived users and settings, is zero until this node first writes to the backup target. Before its first write to
             // the backup target, a node cannot tell whether the users and settings are already archived.
-            return _stopping.IsCancellationRequested
+            return IsStopping
                 ? archived < view.Revision || (hasNewTables && _writer.ArchivedTables != UInt128.Zero)
                 : archived < _expectedChanges.Revision && NowMs >= _expectedChanges.SinceMs + GraceMs;
         }
@@ -272,8 +317,8 @@ internal sealed class BackupScheduler
     private bool IsBackupDue()
     {
         ArchiveFile? newest = _writer.Backups is [.., var last] ? last : null;
-        bool needsNewStart = _writer.NeedsBackup || (_isLeader && newest?.KeyId != _archive.KeyId);
-        bool isDue = !(DateTime.UtcNow < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs)) || (needsNewStart && NowMs >= _nextUnscheduledMs);
+        bool needsNewStart = _writer.NeedsBackup || _writer.NeedsRepairByBackup || (_isLeader && newest?.KeyId != _archive.KeyId);
+        bool isDue = !(Now < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs)) || (needsNewStart && NowMs >= _nextUnscheduled.AtMs);
         _expectedBackup = !isDue ? null : _expectedBackup is { } expected && expected.After == newest ? expected : (newest, NowMs);
         long uploadMs = (_host.StartedReplica.View?.UsedBytes ?? 0) * 1000 / _settings.BackupBytesPerSecond;
         return isDue && (_isLeader || NowMs >= _expectedBackup?.SinceMs + GraceMs + (SlowestUpload * uploadMs));
@@ -293,18 +338,28 @@ internal sealed class BackupScheduler
 
     private void WriteBackup()
     {
-        bool isUnscheduled = DateTime.UtcNow < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs);
+        bool isUnscheduled = Now < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs);
         _justVerified = _writer.WriteBackup(ArchiveMeanwhile);
 
-        // Rate-limit unscheduled backups. Every gap in the change archive triggers a backup. Without a rate limit, repeated gaps could create so many backups
-        // that all older ones are pruned within minutes.
-        _nextUnscheduledMs = isUnscheduled ? NowMs + (_settings.BackupIntervalMs / 4) : _nextUnscheduledMs;
+        // Every gap triggers a backup. Repeated gaps could create so many that all older changes are pruned within minutes, so back off while they recur.
+        if (isUnscheduled)
+        {
+            long maxPauseMs = _settings.BackupIntervalMs / 4;
+            long pauseMs = Math.Min(maxPauseMs, NowMs < _nextUnscheduled.AtMs + maxPauseMs ? Math.Max(MaxTickMs, 2 * _nextUnscheduled.PauseMs) : MaxTickMs);
+            _nextUnscheduled = (NowMs + pauseMs, pauseMs);
+        }
     }
 
     private void Prune()
     {
         _writer.Prune(_justVerified!, ArchiveMeanwhile);
         _justVerified = null;
+    }
+
+    private void Audit()
+    {
+        long bytes = _writer.Audit(AuditBytes, ArchiveMeanwhile);
+        _nextAuditMs = NowMs + (PollMs * Math.Max(1, bytes / AuditBytes));
     }
 
     private void ArchiveMeanwhile() => Attempt(_changes);

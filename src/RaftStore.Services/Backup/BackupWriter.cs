@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using RaftStore.Backup;
 using RaftStore.Kv;
@@ -14,8 +13,8 @@ namespace RaftStore.Services.Backup;
 /// <summary>Streams this node's state and changes to the backup target at a limited rate, and tracks what the target holds.</summary>
 /// <remarks>The methods block, and run on the thread of <see cref="BackupScheduler"/>. Any thread may read the properties and call <see cref="Watch"/>.
 /// </remarks>
-/// <param name="stopping">Abandons a full backup.</param>
-internal sealed class BackupWriter(NodeHost host, ServerSettings settings, BackupArchive archive, ILogger log, CancellationToken stopping)
+/// <param name="stopping">Once this task has ended, a full backup is abandoned.</param>
+internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, BackupArchive archive, ILogger log, BlockingThread thread, Task stopping)
 {
     /// <summary>The rate limit for archiving changes, as a multiple of the rate limit for full backups. Archiving must keep up with the clients'
     /// writes.</summary>
@@ -25,9 +24,22 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// snapshots.</summary>
     private const long ReservedBytes = 256 << 20;
 
-    private readonly ChangeTimeEstimator _clock = new();
+    private readonly ArchiveAuditor _auditor = new(archive);
     private volatile IReadOnlyList<ArchiveFile> _backups = [];
     private long _archived;
+
+    // What the target's manifest should say, and whether it does.
+    private volatile BackupManifest? _manifest;
+    private volatile bool _isPublished = true;
+
+    // True while only builds without manifests have written to the target. Its listing then stands in for the manifest.
+    private bool _lacksManifest;
+
+    // The manifest that this node wrote last.
+    private BackupManifest? _written;
+
+    // The changes after the newest backup, as of the last listing.
+    private IReadOnlyList<ArchiveFile> _changes = [];
 
     // The revision at which archiving stopped because the next changes were compacted. While _stuckAt equals _archived, archiving cannot continue without a new
     // full backup.
@@ -37,9 +49,9 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     private KvReader? _unarchived;
     private volatile KvReader? _captured;
     private double _pausedUntilMs;
-    private long _activeMs = NodeClock.SystemMs;
+    private long _activeMs = host.Clock.NowMs;
 
-    /// <summary>The cluster's verified backups, oldest first.</summary>
+    /// <summary>The cluster's verified and intact backups, oldest first.</summary>
     public IReadOnlyList<ArchiveFile> Backups => _backups;
 
     /// <summary>The newest revision that can be restored; 0 if there is no backup.</summary>
@@ -52,27 +64,42 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// single key file for both the backup and the changes after it.</summary>
     public bool CanArchive => !NeedsBackup && _backups is [.., var newest] && archive.CanRead(newest);
 
+    /// <summary>What is wrong with the files in the target; null if nothing is known to be.</summary>
+    public string? Damage => _manifest switch
+    {
+        { Lost: [var first, ..] lost } =>
+            $"{first.Path}{(lost.Count == 1 ? " is" : FormattableString.Invariant($" and {lost.Count - 1} more files are"))} missing or damaged",
+        { } manifest when !_isPublished => $"{manifest.Path} is missing, damaged or outdated",
+        _ => null,
+    };
+
+    /// <summary>True if <see cref="WriteChanges"/> would repair some of the <see cref="Damage"/>, or at least record it in the manifest.</summary>
+    public bool CanRepairFromHistory => !_isPublished || Manifest.Lost.Any(IsInHistory);
+
+    /// <summary>True if only a new backup can make up for a lost file.</summary>
+    public bool NeedsRepairByBackup => Manifest.Lost.Any(file => !CanArchive || !IsInHistory(file));
+
+    /// <summary>True if no other node has written to the target since this node did.</summary>
+    public bool WroteLast => _written is not null;
+
     /// <summary>The hash of the users and settings in the last file that this node wrote; see <see cref="ChangeArchiveWriter.HashOfTables"/>.</summary>
     public UInt128 ArchivedTables { get; private set; }
 
     /// <summary>Milliseconds since the target last responded.</summary>
-    public long SilentMs => NodeClock.SystemMs - Volatile.Read(ref _activeMs);
+    public long SilentMs => host.Clock.NowMs - Volatile.Read(ref _activeMs);
 
     private Replica Replica => host.StartedReplica;
 
+    private BackupManifest Manifest => _manifest ?? new BackupManifest(host.Cluster);
+
+    private DateTime Now => ArchiveFile.FromUnixMs(host.UnixTimeMs);
+
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
-    /// <summary>Records the current revision together with the wall-clock time. If the store's memory is nearly full, this method also closes any backup reader
-    /// that keeps compacted history in memory. Call this method often.</summary>
+    /// <summary>If the store's memory is nearly full, closes any backup reader that keeps compacted history in memory. Call this method often.</summary>
     public void Watch()
     {
-        if (Replica.View is not { } view)
-        {
-            return;
-        }
-
-        _clock.Sample(Replica.Status.Term, view.Revision, view.ClusterTimeMs, ArchiveFile.ToUnixMs(DateTime.UtcNow));
-        if (Replica.StoreMemoryBytes > host.Budget.MaxStoreBytes / 32 * 31)
+        if (Replica.View is { } view && Replica.StoreMemoryBytes > host.Budget.MaxStoreBytes / 32 * 31)
         {
             foreach (KvReader? reader in (ReadOnlySpan<KvReader?>)[_captured, Volatile.Read(ref _unarchived)])
             {
@@ -81,32 +108,46 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         }
     }
 
-    /// <summary>Lists the backup target again, because other nodes may have written to it.</summary>
-    public void Refresh()
+    /// <summary>Finds out what a restore of the newest state would find in the target. Other nodes may have written to it, and files may be gone.</summary>
+    /// <param name="found">A file that has turned out to be missing or damaged, if any.</param>
+    public void Refresh(ArchiveFile? found = null)
     {
         NoteProgress();
-        ArchiveFile[] backups = [.. archive.ListBackups(host.Cluster).Where(backup => backup.IsVerified)];
+        BackupManifest known = _lacksManifest ? new BackupManifest(host.Cluster) : Manifest.WithLost(found is null ? [] : [found]);
+        BackupCatalog catalog = archive.ListNewest(known);
+        BackupManifest manifest = (catalog.Manifest?.Merge(known) ?? known).WithLost(catalog.Missing);
 
-        // Trust _archived only if the newest backup has not changed since the last listing. If someone has replaced the backup target, the changes that this
-        // node archived may be missing from it.
-        long from = backups is not [.., var newest] ? 0 : _backups is [.., var known] && known == newest ? _archived : newest.Revision;
-        long archived = from == 0 ? 0 : archive.Reach(host.Cluster, from, bytes => Pause(bytes / ChangesSpeedup, _unarchived));
-        if (archived > Replica.View?.Revision && Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None && archived > Replica.View?.Revision)
+        // A file counts only once the manifest names it, because nothing else would reveal its loss. Without a manifest, start from the listed backups.
+        bool lacksManifest = manifest.LastRevision == 0 && !catalog.IsManifestLost;
+        manifest = manifest.LastRevision > 0 ? manifest : catalog.Backups.Where(backup => backup.IsVerified).Aggregate(manifest, (all, one) => all.With(one));
+        catalog = catalog.Without(manifest.Lost.Union(manifest.Repaired));
+        ArchiveFile[] backups = [.. catalog.Backups.Where(manifest.Keeps)];
+        long reached = (catalog with { Backups = backups }).Ranges() is [.., var range] ? range.LastRevision : 0;
+        long archived = lacksManifest ? reached : Math.Min(reached, manifest.LastRevision);
+        if (reached > Replica.View?.Revision && thread.Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None && reached > Replica.View?.Revision)
         {
             throw new BackupException(BackupError.Unreadable, string.Create(CultureInfo.InvariantCulture,
-                $"the target holds revision {archived}, which this cluster has not reached. A copy of this cluster wrote it: give each its own --backup-to"));
+                $"the target holds revision {reached}, which this cluster has not reached. A copy of this cluster wrote it: give each its own --backup-to"));
         }
 
-        _backups = backups;
+        foreach (ArchiveFile lost in manifest.Lost.Except(Manifest.Lost))
+        {
+            BackupLog.Lost(log, lost.Path, archive.Location);
+        }
+
+        (_lacksManifest, _isPublished) = (lacksManifest, catalog.Manifest?.HasSameText(manifest) ?? lacksManifest);
+        _written = _written is not null && catalog.Manifest?.HasSameText(_written) != false ? _written : null;
+        (_manifest, _backups, _changes) = (manifest, backups, catalog.Changes);
         Volatile.Write(ref _stuckAt, archived == 0 ? 0 : _stuckAt);
         Volatile.Write(ref _archived, archived);
     }
 
-    /// <summary>Archives all changes after <see cref="ArchivedRevision"/>. If some of the changes are already compacted, archiving stops and
-    /// <see cref="CanArchive"/> becomes false.</summary>
+    /// <summary>Archives all changes after <see cref="ArchivedRevision"/>, and those of lost files that the history still has. If some of the changes are
+    /// already compacted, archiving stops and <see cref="CanArchive"/> becomes false.</summary>
     public void WriteChanges()
     {
-        long after = _archived;
+        ArchiveFile[] repaired = [.. Manifest.Lost.Where(IsInHistory)];
+        long after = repaired.Select(file => file.After!.Value).Append(_archived).Min();
         KvReader? reader;
         using (KvReader? newest = Replica.OpenReader(ReaderKind.Backup, _unarchived))
         {
@@ -121,20 +162,20 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         try
         {
             KvView view = reader.FirstChange <= after + 1 ? reader.View : throw new RevisionCompactedException(after + 1);
-            ArchiveFile file = new(host.Cluster, view.Revision, ArchiveFile.Now, after, archive.KeyId);
-            long nowMs = ArchiveFile.ToUnixMs(file.Time);
-            _clock.Sample(status.Term, view.Revision, view.ClusterTimeMs, nowMs);
+            ArchiveFile file = new(host.Cluster, view.Revision, Now, after, archive.KeyId);
+            ArchiveFile? previous = Manifest.Last?.Revision <= after ? Manifest.Last : _changes.LastOrDefault(one => one.Revision <= after);
             CheckSpace(view, fileBytes: 0);
             SnapshotMetadata metadata = new(new EntryId(view.AppliedIndex, status.Term), view.ClusterTimeMs, status.AppliedConfiguration, LengthBytes: 0);
             archive.Write(file, metadata, content =>
             {
-                foreach (int bytes in ChangeArchiveWriter.Write(reader, after, nowMs, _clock.TimeOf, content))
+                foreach (int bytes in ChangeArchiveWriter.Write(reader, after, ArchiveFile.ToUnixMs(file.Time), previous?.Name ?? "", content))
                 {
                     Pause(bytes / ChangesSpeedup, reader);
                 }
 
                 Keep(reader.KeepChangesAfter(view.Revision));
             }, bytes => Pause(bytes / ChangesSpeedup, _unarchived));
+            Publish(Manifest.With(file).WithRepaired([.. repaired.Where(lost => lost.Revision <= file.Revision)]));
             Volatile.Write(ref _archived, view.Revision);
             ArchivedTables = ChangeArchiveWriter.HashOfTables(view);
         }
@@ -150,10 +191,11 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// <param name="meanwhile">Called repeatedly during the backup, so that the caller can keep archiving changes.</param>
     public ArchiveFile WriteBackup(Action meanwhile)
     {
-        long startedMs = NodeClock.SystemMs;
+        long startedMs = host.Clock.NowMs;
         using CapturedState captured = Capture();
         KvView view = captured.View;
-        ArchiveFile file = new(host.Cluster, view.Revision, ArchiveFile.Now, After: null, archive.KeyId);
+        ArchiveFile file = new(host.Cluster, view.Revision, Now, After: null, archive.KeyId);
+        IReadOnlyCollection<ArchiveFile> lost = Manifest.Lost;
         CheckSpace(view, view.UsedBytes);
         if (CanArchive)
         {
@@ -172,28 +214,20 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
             long writtenBytes = 0;
             foreach (long bytes in captured.Reader.WriteSnapshotInSteps(content))
             {
-                Step((int)(bytes - writtenBytes));
+                Step((int)(bytes - writtenBytes), meanwhile);
                 writtenBytes = bytes;
             }
 
             _captured = null;
             captured.Dispose();
-        }, Step);
+        }, bytes => Step(bytes, meanwhile));
+
+        // The upload may have taken long, so see first what other nodes have added to the manifest.
         Refresh();
-        if (!Backups.Any(backup => backup.Name == file.Name))
-        {
-            throw new BackupException(BackupError.Unavailable, $"the new backup {file.Name} is missing from the target's listing");
-        }
-
-        BackupLog.Taken(log, file.Name, archive.Location, view.Revision, NodeClock.SystemMs - startedMs);
+        Publish(Manifest.With(file).WithRepaired([.. lost.Where(Manifest.Lost.Contains)]));
+        Refresh();
+        BackupLog.Taken(log, file.Name, archive.Location, view.Revision, host.Clock.NowMs - startedMs);
         return file;
-
-        void Step(int bytes)
-        {
-            stopping.ThrowIfCancellationRequested();
-            Pause(bytes, _captured ?? _unarchived);
-            meanwhile();
-        }
     }
 
     /// <summary>Applies the retention rule.</summary>
@@ -201,24 +235,67 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// <param name="meanwhile">Called after each deletion.</param>
     public void Prune(ArchiveFile verified, Action meanwhile)
     {
-        archive.Prune(verified, settings.BackupsKept, () =>
-        {
-            stopping.ThrowIfCancellationRequested();
-            Pause(bytes: 64 << 10, reader: null);
-            meanwhile();
-        });
         Refresh();
+        BackupManifest before = Manifest, pruned = before.Pruned(settings.BackupRetention, verified);
+        if (!ReferenceEquals(pruned, before))
+        {
+            Publish(pruned);
+            archive.DeletePruned(before, pruned, () => Step(bytes: 64 << 10, meanwhile));
+            Refresh();
+        }
+    }
+
+    /// <summary>Reads the next files of the target again, and notes those that are missing or damaged.</summary>
+    /// <param name="maxBytes">No further file is started after this many bytes. A file counts as at least 32 KiB.</param>
+    /// <param name="meanwhile">Called repeatedly, so that the caller can keep archiving changes.</param>
+    /// <returns>The bytes that were counted.</returns>
+    public long Audit(long maxBytes, Action meanwhile)
+    {
+        long countedBytes = 0, fileBytes = 0;
+        while (countedBytes < maxBytes && _auditor.CheckNext(Manifest, Progress) is (var file, var damage))
+        {
+            (countedBytes, fileBytes) = (countedBytes + Math.Max(fileBytes, 32 << 10), 0);
+            if (damage is not null)
+            {
+                Refresh(found: file);
+            }
+        }
+
+        return countedBytes;
+
+        void Progress(int bytes)
+        {
+            fileBytes += bytes;
+            Step(bytes, meanwhile);
+        }
     }
 
     /// <summary>Restarts <see cref="SilentMs"/>.</summary>
-    public void NoteProgress() => Volatile.Write(ref _activeMs, NodeClock.SystemMs);
+    public void NoteProgress() => Volatile.Write(ref _activeMs, host.Clock.NowMs);
 
     /// <summary>Stops retaining unarchived changes, so that compaction can free them.</summary>
     public void ReleaseChanges() => Keep(null);
 
-#pragma warning disable VSTHRD002 // This class runs on its own thread.
-    private static T Wait<T>(ValueTask<T> task) => task.AsTask().GetAwaiter().GetResult();
-#pragma warning restore VSTHRD002
+    private bool IsInHistory(ArchiveFile file) => file.After + 1 >= Replica.View?.FirstChange;
+
+    private void Publish(BackupManifest manifest)
+    {
+        manifest = manifest with { Members = string.Join(',', Replica.Status.Configuration.Voters.Select(voter => voter.Name)) };
+        archive.Publish(manifest);
+        (_manifest, _written, _isPublished, _lacksManifest) = (manifest, manifest, true, false);
+    }
+
+    /// <summary>Lets long work yield after a number of bytes.</summary>
+    private void Step(int bytes, Action meanwhile)
+    {
+        if (stopping.IsCompleted)
+        {
+            throw new OperationCanceledException();
+        }
+
+        Pause(bytes, _captured ?? _unarchived);
+        meanwhile();
+    }
 
     private KvReader? Keep(KvReader? unarchived)
     {
@@ -228,9 +305,10 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
 
     /// <summary>Captures a state that includes every acknowledged write. If a node could back up a stale state, an isolated node could replace newer backups
     /// with outdated ones.</summary>
-    private CapturedState Capture() => OutcomeMapper.OfRead(Wait(Replica.ConfirmReadAsync(DeadlineMs))) is { } refused
+    private CapturedState Capture() => OutcomeMapper.OfRead(thread.Wait(Replica.ConfirmReadAsync(DeadlineMs))) is { } refused
         ? throw new BackupException(BackupError.Unavailable, refused.Detail.TrimEnd('.'))
-        : Wait(Replica.CaptureAsync()) ?? throw new BackupException(BackupError.Unavailable, "this node is quarantined, overloaded or loading a snapshot");
+        : thread.Wait(Replica.CaptureAsync())
+            ?? throw new BackupException(BackupError.Unavailable, "this node is quarantined, overloaded or loading a snapshot");
 
     /// <summary>Throws if the backup would fill the data directory's disk, which would stop writes. If the backup target and the data directory report the same
     /// total disk size, they are assumed to share a disk.</summary>
@@ -247,7 +325,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
             && disk.AvailableFreeSpace - fileBytes < ReservedBytes + (2 * view.UsedBytes))
         {
             throw new BackupException(BackupError.Unavailable,
-                "the target is on the data directory's disk, and the node needs the remaining space. Free some space, or back up to another disk");
+                "the target is on the data directory's disk, and the node needs the remaining space. Free some space, lower the --backup-keep flags, "
+                + "or back up to another disk");
         }
     }
 
@@ -257,13 +336,13 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     private void Pause(int bytes, KvReader? reader)
     {
         NoteProgress();
-        double nowMs = Stopwatch.GetTimestamp() * 1000.0 / Stopwatch.Frequency;
-        bool isUrgent = stopping.IsCancellationRequested
+        double nowMs = host.Time.GetTimestamp() * 1000.0 / host.Time.TimestampFrequency;
+        bool isUrgent = stopping.IsCompleted
             || (reader?.FirstChange < Replica.View?.FirstChange && Replica.StoreMemoryBytes > host.Budget.QuotaBytes);
         _pausedUntilMs = isUrgent ? nowMs : Math.Max(_pausedUntilMs, nowMs - 1) + (1000.0 * bytes / settings.BackupBytesPerSecond);
         if (_pausedUntilMs - nowMs >= 1)
         {
-            stopping.WaitHandle.WaitOne((int)(_pausedUntilMs - nowMs));
+            thread.Wait(stopping, TimeSpan.FromMilliseconds((int)(_pausedUntilMs - nowMs)));
         }
     }
 }
@@ -283,4 +362,10 @@ internal static partial class BackupLog
     [LoggerMessage(2803, LogLevel.Warning,
         "The changes after revision {Revision} were compacted before they were archived. Revisions from there to the next backup cannot be restored")]
     public static partial void Gap(ILogger logger, long revision);
+
+    [LoggerMessage(2804, LogLevel.Warning, "{Path} in {Target} is missing or damaged. The cluster archives its changes again, or takes a new backup")]
+    public static partial void Lost(ILogger logger, string path, string target);
+
+    [LoggerMessage(2810, LogLevel.Warning, "Check --backup-key-file: {Warning}")]
+    public static partial void WeakKey(ILogger logger, string warning);
 }

@@ -1,4 +1,5 @@
 using RaftStore.Backup;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Raft;
@@ -22,7 +23,13 @@ internal sealed class ArchiveOptions
         HelpName = "ID",
     };
 
-    public IReadOnlyList<Option> All => [_endpoint, _keyFile, _cluster];
+    private readonly Option<string> _versionAt = new("--s3-version-at")
+    {
+        Description = "In a versioned bucket, read the last version of each file from this time or age, or from \"now\", even if the file was deleted.",
+        HelpName = "TIME",
+    };
+
+    public IReadOnlyList<Option> All => [_endpoint, _keyFile, _cluster, _versionAt];
 
     /// <summary>Prints the failure, and returns its exit code.</summary>
     public static int Report(Session session, BackupException failure)
@@ -32,7 +39,7 @@ internal sealed class ArchiveOptions
         {
             BackupError.InvalidArgument => ExitCode.Usage,
             BackupError.NotFound => ExitCode.NotFound,
-            BackupError.Unreadable => ExitCode.CheckFailed,
+            BackupError.Unreadable or BackupError.InDoubt => ExitCode.CheckFailed,
             _ => ExitCode.Unavailable,
         };
     }
@@ -40,7 +47,8 @@ internal sealed class ArchiveOptions
     /// <exception cref="UsageException">There are several catalogs.</exception>
     public static BackupCatalog Only(BackupCatalog[] catalogs) => catalogs is [var only] ? only : throw new UsageException(
         "the target holds backups of several clusters. Choose one with --source-cluster: " + string.Join(", ", catalogs.Select(catalog =>
-            $"{catalog.Cluster} (last written at {ArchiveFile.Format(catalog.Backups.Concat(catalog.Changes).Max(file => file.Time))})")));
+            $"{catalog.Cluster} ({(catalog.Manifest is { Members: [_, ..] members } ? $"members {members}; " : "")}last written at "
+            + $"{ArchiveFile.Format(catalog.Backups.Concat(catalog.Changes).Concat(catalog.Missing).Max(file => file.Time))})")));
 
     /// <summary>Reports progress once a second, and stops the work when the user interrupts it.</summary>
     public static Action<int> Progress(Session session, IEnumerable<ArchiveFile> files, CancellationToken cancellationToken)
@@ -72,8 +80,22 @@ internal sealed class ArchiveOptions
 
     /// <summary>Validates the options and reads the key file. Does not access the target.</summary>
     /// <exception cref="BackupException">The target, the endpoint or the key file is not valid.</exception>
-    public BackupArchive Open(Session session, string target, CancellationToken cancellationToken) =>
-        new(target, session.Parsed.GetValue(_endpoint), session.Parsed.GetValue(_keyFile), cancellationToken);
+    public BackupArchive Open(Session session, string target, CancellationToken cancellationToken)
+    {
+        DateTime? versionAt = session.Parsed.GetValue(_versionAt) switch
+        {
+            null => null,
+            _ when !target.StartsWith("s3://", StringComparison.Ordinal) => throw new UsageException("--s3-version-at needs an s3:// target"),
+
+            // The server's clock may be ahead of this machine's.
+            "now" => DateTime.MaxValue,
+            string text => Moment.TryParse(text, out Moment? moment) && moment.Fix(DateTimeOffset.UtcNow).Time is { } time ? time.UtcDateTime
+                : throw new UsageException($"--s3-version-at '{text}' is not \"now\", an age such as 10m, or a time such as 2026-03-01T14:05:00Z"),
+        };
+        BackupArchive archive = new(target, session.Parsed.GetValue(_endpoint), session.Parsed.GetValue(_keyFile), cancellationToken, versionAt);
+        archive.Keys?.Warn = warning => session.Note($"warning: {warning}");
+        return archive;
+    }
 
     /// <summary>Opens the target and lists its files. Turns a failure into a message and an exit code.</summary>
     public Task<int> RunAsync(Session session, string target, Func<BackupArchive, BackupCatalog[], int> run, CancellationToken cancellationToken) =>
@@ -97,6 +119,7 @@ internal sealed class ArchiveOptions
     {
         BackupCatalog[] catalogs = [.. (chosen is { } one ? [one] : archive.ListClusters()).Select(archive.List).Where(found => found.LastRevision > 0)];
         return catalogs.Length > 0 ? catalogs : throw new BackupException(BackupError.NotFound,
-            $"{archive.Location} holds no backups{(chosen is null ? "" : $" of cluster {chosen}")}. Give the same target as in the nodes' --backup-to");
+            $"{archive.Location} holds no backups{(chosen is null ? "" : $" of cluster {chosen}")}. Give the same target as in the nodes' --backup-to"
+            + (archive.Directory is null ? ". If they were deleted from a versioned bucket, add --s3-version-at now" : ""));
     }
 }

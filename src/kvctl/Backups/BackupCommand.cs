@@ -1,6 +1,7 @@
 using RaftStore.Backup;
 using RaftStore.Contracts;
 using RaftStore.Kv.Store;
+using RaftStore.Kv.Tables;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Snapshots;
 using RaftStore.Kvctl.Terminal;
@@ -35,8 +36,8 @@ internal sealed class BackupCommand
 
     private Command CreateVerify()
     {
-        Command command = new("verify", "Reads every backup and all archived changes, and checks every byte. Exits with 6 if a needed file is damaged or "
-            + "has another key, or if the newest changes cannot be restored.") { _target };
+        Command command = new("verify", "Reads every backup and all archived changes, and checks every byte. Exits with 6 if a needed file is missing or "
+            + "damaged, or if the newest changes cannot be restored.") { _target };
         _archive.AddTo(command);
         command.SetAction(isWrite: false, (session, cancellationToken) =>
             RunAsync(session, (archive, catalogs) => Verify(session, archive, catalogs, cancellationToken), cancellationToken));
@@ -45,20 +46,25 @@ internal sealed class BackupCommand
 
     private Command CreateRestore()
     {
-        Option<long?> revision = new("--revision") { Description = "Restore the keys as they were at this revision.", HelpName = "N" };
-        Option<string> time = new("--time") { Description = "Restore the keys as of this time (2026-03-01T14:05:00Z) or age (10m).", HelpName = "TIME" };
-        Option<string> backup = new("--backup") { Description = "Start from this full backup, for example if a newer one is damaged.", HelpName = "NAME" };
+        Option<long?> revision = new("--revision") { Description = "Restore the store as it was when this revision was written.", HelpName = "N" };
+        Option<string> time = new("--time") { Description = "Restore the store as of this time (2026-03-01T14:05:00Z) or age (10m).", HelpName = "TIME" };
+        Option<string> backup = new("--backup") { Description = "Start from this full backup, even if it is not verified.", HelpName = "NAME" };
+        Option<bool> inexact = new("--allow-inexact") { Description = "If the exact state is in doubt or after a gap, restore the nearest earlier one." };
         Command command = new("restore", "Creates a new cluster of one member, with a new id, from a backup and the archived changes. By default, restores "
             + "the newest archived revision.\n\nExample: kvctl backup restore s3://bucket/prod --revision 41 --data data/r1")
         {
-            _target, revision, time, backup,
+            _target, revision, time, backup, inexact,
         };
         _archive.AddTo(command);
         Func<ParseResult, RestoreTarget> destination = SnapshotCommand.AddRestoreOptions(command);
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
             ParseResult parsed = session.Parsed;
-            RestorePoint point = new(parsed.GetValue(revision) ?? long.MaxValue, ParseTime(parsed.GetValue(time)), parsed.GetValue(backup));
+            RestorePoint point = new(parsed.GetValue(revision) ?? long.MaxValue, ParseTime(parsed.GetValue(time)), parsed.GetValue(backup))
+            {
+                AllowsInexact = parsed.GetValue(inexact),
+                Now = DateTime.UtcNow,
+            };
             RestoreTarget into = point.Time is null || point.Revision == long.MaxValue
                 ? destination(parsed) : throw new UsageException("give --revision or --time, not both");
             SnapshotFiles.Check(into);
@@ -111,10 +117,11 @@ internal sealed class BackupCommand
             }
 
             session.Print($"cluster {catalog.Cluster}: {TextFormat.Count(catalog.Backups.Count, "backup")}, "
-                + $"{TextFormat.Count(catalog.Changes.Count, "file")} of changes\n");
+                + $"{TextFormat.Count(catalog.Changes.Count, "file")} of changes{(catalog.Manifest is { } known ? $"; members {known.Members}" : "")}\n");
             PrintBackups(session, catalog.Backups.Reverse()
                 .Select(file => new BackupInfo(file.Name + (file.IsVerified ? "" : " (not verified)"), file.Time, file.Revision, file.Bytes)));
             PrintRanges(session, catalog);
+            NoteMissing(session, catalog);
         }
 
         return ExitCode.Ok;
@@ -125,34 +132,64 @@ internal sealed class BackupCommand
         bool isGood = true;
         foreach (BackupCatalog catalog in catalogs)
         {
-            ArchiveFile[] files = [.. catalog.Backups, .. catalog.Changes];
+            ILookup<string?, ArchiveFile> byKeyError = catalog.Backups.Concat(catalog.Changes).ToLookup(archive.KeyError);
+            ArchiveFile[] files = [.. byKeyError[null]], skipped = [.. byKeyError.Where(group => group.Key is not null).SelectMany(group => group)];
             Action<int> progress = ArchiveOptions.Progress(session, files, cancellationToken);
-            HashSet<ArchiveFile> bad = [.. files.Where(file => !IsIntact(session, archive, file, progress))];
-            BackupCatalog intact = new(catalog.Cluster, [.. catalog.Backups.Except(bad)], [.. catalog.Changes.Except(bad)]);
-            bool reachesEnd = intact.Ranges() is [.., var last] && last.LastRevision == catalog.LastRevision;
-            isGood &= bad.All(intact.Replaces) && reachesEnd;
+            ArchiveFile[] bad = [.. files.Where(file => !IsIntact(session, archive, file, progress))];
+            BackupCatalog intact = catalog.Without([.. bad, .. skipped]);
             if (session.IsJson)
             {
-                session.Print(ToJson(intact, unreadable: bad.Select(file => file.Name)));
+                session.Print(ToJson(intact, unreadable: bad.Concat(skipped).Select(file => file.Name)));
             }
             else
             {
-                session.Print($"cluster {catalog.Cluster}: {Number(files.Length - bad.Count)} of {TextFormat.Count(files.Length, "file")} verified\n");
+                session.Print($"cluster {catalog.Cluster}: {Number(files.Length - bad.Length)} of {TextFormat.Count(files.Length, "file")} verified\n");
                 PrintRanges(session, intact);
             }
 
-            foreach (ArchiveFile file in bad.Where(intact.Replaces))
+            // After encryption is turned on or off, no key file can read all files.
+            foreach (IGrouping<string?, ArchiveFile> group in byKeyError.Where(group => group.Key is not null))
             {
-                session.Note($"{file.Path} is not needed: other files hold its changes");
+                session.Note($"skipped {TextFormat.Count(group.Count(), "file")}: {group.Last().Path} {group.Key}");
             }
 
-            if (!reachesEnd)
-            {
-                session.Note($"the newest revision of cluster {catalog.Cluster}, {Number(catalog.LastRevision)}, cannot be restored");
-            }
+            NoteMissing(session, catalog);
+            isGood &= IsComplete(session, intact, [.. bad, .. catalog.Missing]);
         }
 
         return isGood ? ExitCode.Ok : ExitCode.CheckFailed;
+    }
+
+    /// <summary>True if the newest state can be restored, and each lost file has been made up for.</summary>
+    private static bool IsComplete(Session session, BackupCatalog intact, ArchiveFile[] lost)
+    {
+        ArchiveFile[] harmless = [.. lost.Where(file => intact.Replaces(file) || intact.Manifest?.Repaired.Contains(file) == true)];
+        foreach (ArchiveFile file in harmless)
+        {
+            session.Note($"{file.Path} is not needed: {(intact.Replaces(file) ? "other files hold its changes" : "the cluster has taken a new backup since")}");
+        }
+
+        if (intact.Ranges() is not [.., var last] || last.LastRevision < intact.LastRevision)
+        {
+            session.Note($"the newest revision of cluster {intact.Cluster}, {Number(intact.LastRevision)}, cannot be restored");
+            return false;
+        }
+
+        return harmless.Length == lost.Length && !intact.IsManifestLost;
+    }
+
+    private static void NoteMissing(Session session, BackupCatalog catalog)
+    {
+        foreach (ArchiveFile file in catalog.Missing)
+        {
+            session.Note($"{file.Path} is missing");
+        }
+
+        if (catalog.Manifest is null)
+        {
+            session.Note($"{catalog.Cluster}/manifest is {(catalog.IsManifestLost ? "missing or damaged" : "absent, as with earlier builds")}, "
+                + "so the newest files may be missing unnoticed");
+        }
     }
 
     private static bool IsIntact(Session session, BackupArchive archive, ArchiveFile file, Action<int> progress)
@@ -162,36 +199,42 @@ internal sealed class BackupCommand
             archive.Verify(file, progress);
             return true;
         }
-        catch (BackupException damaged) when (damaged.Error == BackupError.Unreadable)
+        catch (BackupException damaged) when (damaged.Error != BackupError.Unavailable)
         {
+            if (damaged.Error == BackupError.NotFound && archive.IsPruned(file))
+            {
+                return true;
+            }
+
             session.Note(damaged.Message);
             return false;
-        }
-        catch (BackupException) when (!archive.ListBackups(file.Cluster).Any(backup => string.CompareOrdinal(backup.Name, file.Name) <= 0))
-        {
-            // The file is not damaged: a running node has just deleted it as an old backup.
-            return true;
         }
     }
 
     private static int Restore(
         Session session, BackupArchive archive, BackupCatalog catalog, RestorePoint point, RestoreTarget into, CancellationToken cancellationToken)
     {
-        IReadOnlyList<ArchiveFile> plan = catalog.Plan(point);
+        Action<int> progress = ArchiveOptions.Progress(session, catalog.Plan(point).Where(file => !(file.Time > point.Time)), cancellationToken);
         RestoredStore restored;
         try
         {
-            restored = archive.Restore(catalog, point, ArchiveOptions.Progress(session, plan.Where(file => !(file.Time > point.Time)), cancellationToken));
+            restored = archive.Restore(catalog, point, progress);
         }
-        catch (BackupException damaged) when (damaged.Error == BackupError.Unreadable)
+        catch (BackupException refusal) when (refusal.Error is BackupError.Unreadable or BackupError.InDoubt)
         {
-            throw new BackupException(damaged.Error, $"{damaged.Message}. Nothing was written. kvctl backup verify shows what can be restored", damaged);
+            throw new BackupException(refusal.Error, $"{refusal.Message}. Nothing was written. " + (refusal.Error == BackupError.InDoubt
+                ? "--allow-inexact restores the nearest earlier state" : "kvctl backup verify shows what can be restored"), refusal);
         }
 
         using KvStore store = restored.Store;
-        if (point.Revision == long.MaxValue && restored.IsNewest && !session.IsJson)
+        foreach (string warning in restored.Warnings)
         {
-            session.Note($"the archive ends at {ArchiveFile.Format(plan[^1].Time)}. If the cluster had later changes, they were not archived");
+            session.Note(warning);
+        }
+
+        if (point.Revision != long.MaxValue && !session.IsJson)
+        {
+            session.Note($"authentication is {(store.Current.Table<AuthView>().IsEnabled ? "on" : "off")}. Later changes of users and settings are left out");
         }
 
         return SnapshotFiles.CreateCluster(session, into, catalog.Cluster, restored.LastEntry, catalog.LastRevision, store);
@@ -224,7 +267,10 @@ internal sealed class BackupCommand
     private static string ToJson(BackupCatalog catalog, IEnumerable<string>? unreadable = null)
     {
         var backups = catalog.Backups.Reverse().Select(file => new BackupOutput(file.Name, file.Time, file.Revision, file.Bytes, file.IsVerified));
-        return Json.Line(new(catalog.Cluster.ToString(), backups, catalog.Ranges(), unreadable), BackupJson.Default.CatalogOutput);
+        string[] missing = [.. catalog.Missing.Select(file => file.Name).Except(unreadable ?? [])];
+        return Json.Line(
+            new(catalog.Cluster.ToString(), catalog.Manifest?.Members.Split(','), backups, catalog.Ranges(), missing.Length == 0 ? null : missing, unreadable),
+            BackupJson.Default.CatalogOutput);
     }
 
     private static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);

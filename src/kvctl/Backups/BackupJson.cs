@@ -4,7 +4,8 @@ using RaftStore.Backup;
 namespace RaftStore.Kvctl.Backups;
 
 internal sealed record CatalogOutput(
-    string ClusterId, IEnumerable<BackupOutput> Backups, IReadOnlyList<RestorableRange> Restorable, IEnumerable<string>? Unreadable);
+    string ClusterId, IEnumerable<string>? Members, IEnumerable<BackupOutput> Backups, IReadOnlyList<RestorableRange> Restorable, IEnumerable<string>? Missing,
+    IEnumerable<string>? Unreadable);
 
 internal sealed record BackupOutput(string Name, DateTime Time, long Revision, long Bytes, bool Verified);
 

@@ -15,13 +15,33 @@ internal sealed class ArchiveFixture(string target, string? keyFile = null, ulon
 {
     private static readonly DateTime Start = new(2026, 3, 1, 0, 0, 0, DateTimeKind.Utc);
 
-    private readonly KvStore _store = new();
+    private readonly KvStore _store = NewStore();
+    private long _clockErrorMs;
 
     public BackupArchive Archive { get; } = new(target, s3Endpoint: null, keyFile, CancellationToken.None);
 
     public ClusterId Cluster => new(cluster);
 
-    private DateTime Now => Start.AddMilliseconds(_store.Current.ClusterTimeMs);
+    public BackupManifest Manifest { get; private set; } = new(new ClusterId(cluster)) { Members = "n1" };
+
+    private DateTime Now => Start.AddMilliseconds(_store.Current.ClusterTimeMs + _clockErrorMs);
+
+    /// <summary>Sets the clock to the right time plus an error.</summary>
+    public void StepClock(int errorSeconds)
+    {
+        _clockErrorMs = errorSeconds * 1000L;
+        Apply(new SetClockCommand(ArchiveFile.ToUnixMs(Now) + 1000).Encode().Span);
+    }
+
+    /// <summary>Changes a quota's limit. Like a change of users, this creates no revision.</summary>
+    public void SetQuota(long maxKeys) => Apply(new SetQuotaCommand("quota/"u8.ToArray(), MaxKeys: maxKeys).Encode().Span);
+
+    public void Prune(ArchiveFile verified, int keep, Action? afterEach = null)
+    {
+        BackupManifest before = Manifest;
+        Archive.Publish(Manifest = before.Pruned(new RetentionPolicy(keep, 0, 0, 0), verified));
+        Archive.DeletePruned(before, Manifest, afterEach ?? (() => { }));
+    }
 
     /// <summary>Puts new keys, one per revision.</summary>
     public void Put(int count, int valueBytes = 1)
@@ -38,6 +58,7 @@ internal sealed class ArchiveFixture(string target, string? keyFile = null, ulon
         using KvReader reader = Open();
         ArchiveFile file = new(Cluster, reader.View.Revision, Now, After: null, Archive.KeyId);
         Archive.Write(file, Metadata(reader.View), content => reader.WriteSnapshot(content), _ => afterWriting?.Invoke(PathOf(file)));
+        Archive.Publish(Manifest = Manifest.With(file));
         return file;
     }
 
@@ -48,9 +69,9 @@ internal sealed class ArchiveFixture(string target, string? keyFile = null, ulon
         using KvReader reader = Open();
         ArchiveFile file = new(Cluster, reader.View.Revision, Now.AddSeconds(lateSeconds), after, Archive.KeyId);
         Archive.Write(file, Metadata(reader.View),
-            content => _ = ChangeArchiveWriter.Write(
-                reader, after, ArchiveFile.ToUnixMs(file.Time), (_, ms) => ArchiveFile.ToUnixMs(Start) + ms, content).Sum(),
+            content => _ = ChangeArchiveWriter.Write(reader, after, ArchiveFile.ToUnixMs(file.Time), Manifest.Last?.Name ?? "", content).Sum(),
             _ => afterWriting?.Invoke());
+        Archive.Publish(Manifest = Manifest.With(file));
         return file;
     }
 
@@ -60,6 +81,14 @@ internal sealed class ArchiveFixture(string target, string? keyFile = null, ulon
     {
         _store.Dispose();
         Archive.Dispose();
+    }
+
+    private static KvStore NewStore()
+    {
+        KvStore store = new();
+        store.Apply(1, 0, new SetClockCommand(ArchiveFile.ToUnixMs(Start), IdleMs: 0).Encode().Span);
+        store.Publish();
+        return store;
     }
 
     private static SnapshotMetadata Metadata(KvView view) =>

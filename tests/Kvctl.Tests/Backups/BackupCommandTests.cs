@@ -75,7 +75,7 @@ public sealed class BackupCommandTests : IDisposable
     [Theory]
     [InlineData(3)]
     [InlineData(0)]
-    public async Task TruncatedChanges_AreNotContinuedAndAreHarmlessOnceReplaced(int changes)
+    public async Task TruncatedChanges_AreRefusedAndAreHarmlessOnceReplaced(int changes)
     {
         using ArchiveFixture source = new(Target);
         source.Backup();
@@ -85,13 +85,11 @@ public sealed class BackupCommandTests : IDisposable
         ArchiveFile truncated = source.Changes(after: 3);
         Change(source.PathOf(truncated), bytes => bytes[..^70]);
 
-        Assert.Equal(3, source.Archive.Reach(source.Cluster, 1, _ => { }));
         AssertRefused(await RestoreAsync(), 6, truncated.Name);
         AssertRefused(await RunAsync("verify", Target), 6, truncated.Name);
 
         source.Put(1);
         long last = source.Changes(after: 3).Revision;
-        Assert.Equal(last, source.Archive.Reach(source.Cluster, 1, _ => { }));
         AssertRefused(await RunAsync("verify", Target), 0, $"{truncated.Name} is not needed");
         Assert.StartsWith($"restored revision {last} ", (await RestoreAsync()).Text, StringComparison.Ordinal);
     }
@@ -126,7 +124,8 @@ public sealed class BackupCommandTests : IDisposable
         using ArchiveFixture source = new(Target);
         ArchiveFile pruned = source.Backup();
         BackupCatalog catalog = source.Archive.List(source.Cluster);
-        source.Archive.Prune(source.Backup(), keep: 1, () => { });
+        source.Put(1);
+        source.Prune(source.Backup(), keep: 1);
 
         BackupException failure = Assert.Throws<BackupException>(() => source.Archive.Restore(catalog, new RestorePoint(), _ => { }));
 
@@ -140,23 +139,26 @@ public sealed class BackupCommandTests : IDisposable
         using ArchiveFixture fork = new(Target, cluster: 0xcd);
         fork.Backup();
 
-        AssertRefused(await RestoreAsync(), 2, "--source-cluster: 00000000000000ab (last written at 2026-03-01T00:00:15.000Z), 00000000000000cd");
+        AssertRefused(await RestoreAsync(), 2, "--source-cluster: 00000000000000ab (members n1; last written at 2026-03-01T00:00:15.000Z), 00000000000000cd");
         Assert.Equal(0, (await RestoreAsync("--source-cluster", "00000000000000cd")).Code);
     }
 
     [Fact]
-    public async Task Restore_NewestBackupDamaged_FailsUntilAnOlderOneIsChosen()
+    public async Task Restore_NewestBackupDamaged_StartsFromAnOlderOneAndSaysSo()
     {
         using ArchiveFixture source = new(Target);
-        ArchiveFile older = source.Backup();
+        source.Backup();
         source.Put(3);
         source.Changes(after: 1);
         ArchiveFile newer = source.Backup();
+        source.Changes(after: 4);
         Change(source.PathOf(newer), bytes => [.. bytes[..^100], (byte)(bytes[^100] ^ 1), .. bytes[^99..]]);
 
-        AssertRefused(await RestoreAsync(), 6, newer.Name);
+        AssertRefused(await RestoreAsync("--backup", newer.Name), 6, newer.Name);
         AssertRefused(await RunAsync("verify", Target), 6, newer.Name);
-        Assert.StartsWith("restored revision 4 ", (await RestoreAsync("--backup", older.Name)).Text, StringComparison.Ordinal);
+        Shell.Ran ran = await RestoreAsync();
+        Assert.StartsWith("restored revision 4 ", ran.Text, StringComparison.Ordinal);
+        Assert.Contains(newer.Name, ran.Error, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -246,12 +248,11 @@ public sealed class BackupCommandTests : IDisposable
             files.AddRange(source.Changes(after), source.Backup());
         }
 
-        File.Delete(source.PathOf(files[5]) + ".verified");
-        source.Archive.Prune(files[5], keep: 1, () => Assert.Fail("an unverified backup allows no pruning"));
-        source.Archive.Prune(files[7], keep: 2, () => { });
+        Assert.Same(source.Manifest, source.Manifest.Pruned(new RetentionPolicy(1, 0, 0, 0), files[7] with { Revision = 9 }));
+        source.Prune(files[7], keep: 2);
 
         BackupCatalog left = source.Archive.List(source.Cluster);
-        Assert.Equal(files[3..].Select(file => file.Name), left.Backups.Concat(left.Changes).Select(file => file.Name).Order(StringComparer.Ordinal));
+        Assert.Equal(files[4..].Select(file => file.Name), left.Backups.Concat(left.Changes).Select(file => file.Name).Order(StringComparer.Ordinal));
         Assert.All(foreign, path => Assert.True(File.Exists(path), path));
     }
 
@@ -262,31 +263,55 @@ public sealed class BackupCommandTests : IDisposable
         using ArchiveFixture source = new(Target);
         source.Put(1);
         ArchiveFile first = source.Changes(after: 1);
+        source.Put(1);
         ArchiveFile backup = source.Backup();
         for (int ms = 1; ms <= 5000; ms++)
         {
             File.WriteAllBytes(source.PathOf(first with { Time = first.Time.AddMilliseconds(-ms) }), []);
         }
 
-        _ = source.Archive.ListBackups(source.Cluster);
+        _ = source.Archive.ListNewest(source.Manifest);
         (long before, long? allocated) = (GC.GetAllocatedBytesForCurrentThread(), null);
-        source.Archive.Prune(backup, keep: 1, () => allocated ??= GC.GetAllocatedBytesForCurrentThread() - before);
+        source.Prune(backup, keep: 1, () => allocated ??= GC.GetAllocatedBytesForCurrentThread() - before);
 
         Assert.InRange(allocated!.Value, 0, 200_000);
         Assert.Empty(source.Archive.List(source.Cluster).Changes);
     }
 
     [Fact]
-    public void ChangeTimeEstimator_LateSamplesAndAnElection_DatesEachChangeByItsTerm()
+    public async Task Verify_AfterEncryptionWasTurnedOn_SkipsTheOlderFiles()
     {
-        ChangeTimeEstimator clock = new();
+        string key = KeyFile("key", 'a');
+        using ArchiveFixture plain = new(Target), encrypted = new(Target, key);
+        plain.Backup();
+        encrypted.Put(1);
+        encrypted.Backup();
 
-        clock.Sample(term: 1, revision: 2, clusterTimeMs: 100, nowMs: 5190);
-        clock.Sample(term: 1, revision: 3, clusterTimeMs: 300, nowMs: 5301);
-        clock.Sample(term: 1, revision: 3, clusterTimeMs: 300, nowMs: 9000);
-        clock.Sample(term: 2, revision: 5, clusterTimeMs: 310, nowMs: 5810);
+        AssertRefused(await RunAsync("verify", Target, "--key-file", key), 0, "skipped 1 file");
+        AssertRefused(await RunAsync("verify", Target), 6, "is encrypted. Give the key file");
+    }
 
-        Assert.Equal((5101, 5805), (clock.TimeOf(2, 100), clock.TimeOf(4, 305)));
+    // Defect: the restore stopped at the first change that was dated later, and left out all changes after the clock was corrected.
+    [Theory]
+    [InlineData(1800, 2)]
+    [InlineData(-1800, 3)]
+    public async Task Restore_TimeAroundAWrongClock_IsExactAfterItAndNamesTheRevisionsWithinIt(int errorSeconds, int first)
+    {
+        using ArchiveFixture source = new(Target);
+        source.Backup();
+        source.Put(1);
+        source.StepClock(errorSeconds);
+        source.Put(2);
+        source.Changes(after: 1);
+        source.StepClock(0);
+        source.Put(3);
+        source.Changes(after: 4);
+
+        AssertRefused(await RestoreAsync("--time", "2026-03-01T00:00:04.5Z"), 6, $"one of the revisions {first} to {first + 1}");
+        Assert.StartsWith("restored revision 6 ", (await RestoreAsync("--time", "2026-03-01T00:00:09.5Z")).Text, StringComparison.Ordinal);
+        Directory.Delete(Data, recursive: true);
+        Shell.Ran inexact = await RestoreAsync("--time", "2026-03-01T00:00:04.5Z", "--allow-inexact");
+        Assert.StartsWith($"restored revision {first} ", inexact.Text, StringComparison.Ordinal);
     }
 
     private static void Change(string path, Func<byte[], byte[]> change) => File.WriteAllBytes(path, change(File.ReadAllBytes(path)));

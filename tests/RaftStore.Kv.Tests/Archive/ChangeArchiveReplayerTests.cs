@@ -16,7 +16,10 @@ namespace RaftStore.Kv.Tests.Archive;
 /// <summary>Archived changes: written from one store, and replayed on a snapshot of that store.</summary>
 public sealed class ChangeArchiveReplayerTests
 {
-    private readonly KvStore _store = new();
+    /// <summary>The time of day at cluster time 0. The tests count their times from it.</summary>
+    private const long StartMs = 1_000_000;
+
+    private KvStore _store = new();
 
     [Fact]
     public void Replay_AnyLogToAnyRevision_GivesTheKeysOfThatRevision()
@@ -25,7 +28,7 @@ public sealed class ChangeArchiveReplayerTests
     [Fact]
     public void Replay_ToATime_StopsBeforeTheFirstLaterRevision()
     {
-        byte[] backup = SnapshotBytes.Write(_store.Current);
+        byte[] backup = StartClockAndBackUp();
         Array.ForEach(["a", "b", "c"], key => Apply(Put(key), elapsedMs: 10));
 
         Assert.Equal([1, 2, 2, 3, 4], new[] { 9, 10, 19, 20, 30 }.Select(timeMs => Restore(backup, [Archive(1)], lastTimeMs: timeMs).Revision));
@@ -35,7 +38,7 @@ public sealed class ChangeArchiveReplayerTests
     public void Replay_ChangeOfADeletedAccount_KeepsItsTimeAndAuthor()
     {
         byte[] backup = SnapshotBytes.Write(_store.Current);
-        Array.ForEach([Put("old"), CommandGenerators.EnableAuth, CommandGenerators.Encode(new SetClockCommand(Term: 1, TimeMs: 5000))], one => Apply(one));
+        Array.ForEach([Put("old"), CommandGenerators.EnableAuth, CommandGenerators.Encode(new SetClockCommand(TimeMs: 5000))], one => Apply(one));
         Apply(AuthorizedCommand.Encode(3, Put("a")).ToArray(), elapsedMs: 7);
         Apply(CommandGenerators.RemoveUser(_store.Current, "user3"));
 
@@ -65,7 +68,7 @@ public sealed class ChangeArchiveReplayerTests
     [Fact]
     public void Replay_ToATimeBeforeAListWasWritten_ContinuesWithTheNextList()
     {
-        byte[] backup = SnapshotBytes.Write(_store.Current);
+        byte[] backup = StartClockAndBackUp();
         Apply(Put("a"), elapsedMs: 10);
         Apply(new AcquireLockCommand("lock", "owner", TtlMs: 9000, Ticket: 0, Waits: false).Encode().ToArray());
         (byte[] late, long revision) = (Archive(1, nowMs: 100), _store.Current.Revision);
@@ -80,7 +83,7 @@ public sealed class ChangeArchiveReplayerTests
     [Fact]
     public void Replay_ClockSetBackBeforeTheListWasWritten_StopsAtTheRevisionThatItHas()
     {
-        byte[] backup = SnapshotBytes.Write(_store.Current);
+        byte[] backup = StartClockAndBackUp();
         Array.ForEach(["a", "a"], key => Apply(Put(key), elapsedMs: 10));
 
         Assert.Equal(2, Restore(backup, [Archive(1, nowMs: 5)], lastTimeMs: 15).Revision);
@@ -90,7 +93,7 @@ public sealed class ChangeArchiveReplayerTests
     [Fact]
     public void Replay_ToATimeBetweenAKeyAndAUser_LeavesOutTheUser()
     {
-        byte[] backup = SnapshotBytes.Write(_store.Current);
+        byte[] backup = StartClockAndBackUp();
         Apply(Put("a"), elapsedMs: 10);
         Apply(CommandGenerators.EnableAuth, elapsedMs: 4000);
 
@@ -118,13 +121,71 @@ public sealed class ChangeArchiveReplayerTests
     }
 
     [Fact]
-    public void Replay_UsersChangedWithoutARevision_AreRestoredUnlessTheyAreLaterThanTheTime()
+    public void Replay_UsersChangedBetweenTwoRevisions_HasThoseOfTheTarget()
     {
-        byte[] backup = SnapshotBytes.Write(_store.Current);
-        Apply(CommandGenerators.EnableAuth, elapsedMs: 10);
+        byte[] backup = StartClockAndBackUp();
+        Array.ForEach([Put("a"), CommandGenerators.EnableAuth, AuthorizedCommand.Encode(3, Put("a")).ToArray()], one => Apply(one, elapsedMs: 10));
+        byte[][] lists = [Archive(1, nowMs: 5000)];
 
-        Assert.NotNull(Restore(backup, [Archive(1)], lastRevision: 1).Table<AuthView>().FindUser("root"));
-        Assert.False(Restore(backup, [Archive(1)], lastTimeMs: 9).Table<AuthView>().IsEnabled);
+        KvView[] restored =
+            [Restore(backup, lists, 2), Restore(backup, lists, 3), Restore(backup, lists, lastTimeMs: 19), Restore(backup, lists, lastTimeMs: 20)];
+
+        Assert.Equal([(2, false), (3, true), (2, false), (2, true)], restored.Select(view => (view.Revision, view.Table<AuthView>().IsEnabled)));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(TableChangeLog.MaxChanges)]
+    public void Replay_SettingsChangedBeforeAndAfterTheTargetInOneList_AreInDoubt(int laterChanges)
+    {
+        byte[] backup = StartClockAndBackUp();
+        IEnumerable<byte[]> later = Enumerable.Range(2, laterChanges).Select(max => QuotaTests.Set("q", max));
+        Array.ForEach([QuotaTests.Set("q", 1), Put("a"), .. later, Put("b")], one => Apply(one));
+
+        Assert.Equal((1, 2), Replay(backup, [Archive(1)], ReplayTarget.AtRevision(2)).Replayer.TablesInDoubt);
+        Assert.Null(Replay(backup, [Archive(1)], ReplayTarget.AtRevision(3)).Replayer.TablesInDoubt);
+    }
+
+    [Fact]
+    public void Replay_ListOfANodeThatStartedFromALaterSnapshot_DoubtsOnlyTablesThatDiffer()
+    {
+        byte[] backup = StartClockAndBackUp();
+        Array.ForEach([Put("a"), Put("b")], one => Apply(one));
+        _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+        Assert.Null(Replay(backup, [Archive(1)], ReplayTarget.AtRevision(2)).Replayer.TablesInDoubt);
+
+        Array.ForEach([QuotaTests.Set("q", 1), Put("c")], one => Apply(one));
+        _store = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
+        Assert.Equal((1, 4), Replay(backup, [Archive(1)], ReplayTarget.AtRevision(2)).Replayer.TablesInDoubt);
+    }
+
+    // Defect: after an outage, the changes that were not archived yet were dated later by the length of the outage.
+    [Fact]
+    public void Replay_ToATimeInAnOutage_HasTheChangesBeforeIt()
+    {
+        byte[] backup = StartClockAndBackUp();
+        Apply(Put("a"), elapsedMs: 10);
+        Apply(CommandGenerators.Encode(new SetClockCommand(StartMs + 16_000, IdleMs: 0)));
+        Apply(QuotaTests.Set("q", 1), elapsedMs: 5);
+        Apply(Put("b"), elapsedMs: 5);
+
+        KvView restored = Restore(backup, [Archive(1, nowMs: 17_000)], lastTimeMs: 8000);
+
+        Assert.Equal((2, 0), (restored.Revision, restored.Table<QuotasView>().All.Count));
+    }
+
+    [Fact]
+    public void Replay_ToATimeAmongChangesWithoutATime_NamesThem()
+    {
+        _store.State.Rules = RulesVersion.Oldest;
+        Apply(Put("a"));
+        byte[] backup = SnapshotBytes.Write(_store.Current);
+        Array.ForEach(["b", "c"], key => Apply(Put(key)));
+        byte[] list = Archive(2, nowMs: 100);
+
+        Assert.Null(Reader(list).Previous);
+        Assert.Equal((2, 4), Replay(backup, [list], AtTime(99, list)).Replayer.KeysInDoubt);
+        Assert.Equal(4, Restore(backup, [list], lastTimeMs: 100).Revision);
     }
 
     [Fact]
@@ -183,9 +244,10 @@ public sealed class ChangeArchiveReplayerTests
 
         string hex = Convert.ToHexString(Archive(1));
 
-        Assert.StartsWith("52534B5643484753" + "0100000009000000" + "0100000000000000" + "0200000000000000" + "0200000000000000" + "0300000000000000"
+        Assert.StartsWith("52534B5643484753" + "010000000B000000" + "0100000000000000" + "0200000000000000" + "0200000000000000" + "43420F0000000000"
             + "0100000000000000" + "0100000000000000" + "010000000C000000" + "01000000", hex, StringComparison.Ordinal);
-        Assert.EndsWith("0200000000000000" + "0300000000000000" + "0100000000000000" + "0700000000000000" + "0100000001000000"
+        Assert.EndsWith("EA03000018000000" + "0000000000000000" + "0100000000000000" + "0000000000000000" + "E903000000000000"
+            + "0200000000000000" + "43420F0000000000" + "0100000000000000" + "0700000000000000" + "0100000001000000"
             + "8813000000000000" + "0000000000000000" + "0000000000000000" + "6B76", hex, StringComparison.Ordinal);
     }
 
@@ -210,7 +272,7 @@ public sealed class ChangeArchiveReplayerTests
                 using KvStore store = new();
                 try
                 {
-                    return $"whole: {new ChangeArchiveReplayer(store).Apply(Reader(bytes))}";
+                    return $"whole: {new ChangeArchiveReplayer(store, ReplayTarget.End).Apply(Reader(bytes))}";
                 }
                 catch (FormatException refusal)
                 {
@@ -231,12 +293,14 @@ public sealed class ChangeArchiveReplayerTests
         using KvStore store = new();
         (byte[] backup, long first, long archived) = (SnapshotBytes.Write(store.Current), 1, 1);
         SortedDictionary<long, string[]> expected = new() { [1] = [] };
+        Dictionary<long, UInt128> tables = [];
         List<byte[]> lists = [];
         using KvReader unarchived = store.OpenReader(ReaderKind.Backup)!;
         foreach (Step step in log.Append(new Step([], After: NodeEvent.Snapshot)))
         {
             step.ApplyTo(store);
             expected[store.Current.Revision] = Items(store.Current);
+            tables.TryAdd(store.Current.Revision, Tables(store.Current));
             if (step.After == NodeEvent.Snapshot)
             {
                 using KvReader reader = store.OpenReader(ReaderKind.Backup, unarchived)!;
@@ -251,31 +315,44 @@ public sealed class ChangeArchiveReplayerTests
 
         foreach ((long revision, string[] items) in expected.Where(pair => pair.Key >= first))
         {
-            KvView restored = Restore(backup, lists, revision);
+            (KvView restored, ChangeArchiveReplayer replayer) = Replay(backup, lists, ReplayTarget.AtRevision(revision));
+            Assert.True(revision == first || replayer.TablesInDoubt is not null || tables[revision] == Tables(restored), $"the tables of revision {revision}");
             Assert.Equal(revision, restored.Revision);
             Assert.Equal(items, Items(restored));
             QuotaTests.AssertExactUsage(restored);
             Assert.Equal(restored.Hash, SnapshotBytes.Load(SnapshotBytes.Write(restored)).Current.Hash);
         }
 
-        Assert.Equal(ChangeArchiveWriter.HashOfTables(store.Current), ChangeArchiveWriter.HashOfTables(Restore(backup, lists)));
+        Assert.Equal(Tables(store.Current), Tables(Restore(backup, lists)));
+
+        static UInt128 Tables(KvView view) => ChangeArchiveFormat.HashOfTables(view.Summary.Tables);
 
         static string[] Items(KvView view) => [.. view.ItemsAt(view.Revision).Select(item => $"{Bytes.Describe(item)} {view.AttributionOf(item.Key.Span)}")];
     }
 
-    private static KvView Restore(byte[] backup, IEnumerable<byte[]> lists, long lastRevision = long.MaxValue, long lastTimeMs = long.MaxValue)
+    /// <summary>Replays the lists, and asserts that nothing is in doubt.</summary>
+    private static KvView Restore(byte[] backup, IReadOnlyList<byte[]> lists, long lastRevision = long.MaxValue, long? lastTimeMs = null)
     {
-        KvStore store = SnapshotBytes.Load(backup);
-        ChangeArchiveReplayer replay = new(store, lastRevision, lastTimeMs);
-        _ = lists.All(list => replay.Apply(Reader(list)));
-        return store.Current;
+        (KvView view, ChangeArchiveReplayer replayer) =
+            Replay(backup, lists, lastTimeMs is { } timeMs ? AtTime(timeMs, lists[^1]) : ReplayTarget.AtRevision(lastRevision));
+        Assert.Equal((null, null), (replayer.KeysInDoubt, replayer.TablesInDoubt));
+        return view;
     }
 
-    /// <summary>Uses cluster time as the wall clock.</summary>
+    private static ReplayTarget AtTime(long timeMs, byte[] newest) => ReplayTarget.AtTime(StartMs + timeMs, (Reader(newest), 0), nowMs: 2 * StartMs);
+
+    private static (KvView View, ChangeArchiveReplayer Replayer) Replay(byte[] backup, IEnumerable<byte[]> lists, ReplayTarget target)
+    {
+        KvStore store = SnapshotBytes.Load(backup);
+        ChangeArchiveReplayer replayer = new(store, target);
+        _ = lists.All(list => replayer.Apply(Reader(list)));
+        return (store.Current, replayer);
+    }
+
     private static byte[] Write(KvReader reader, long after, long? nowMs = null)
     {
         ArrayBufferWriter<byte> target = new();
-        int bytes = ChangeArchiveWriter.Write(reader, after, nowMs ?? reader.View.ClusterTimeMs, (_, clusterTimeMs) => clusterTimeMs, target).Sum();
+        int bytes = ChangeArchiveWriter.Write(reader, after, StartMs + (nowMs ?? reader.View.ClusterTimeMs), previous: "", target).Sum();
         Assert.Equal(target.WrittenCount, bytes);
         return target.WrittenSpan.ToArray();
     }
@@ -291,6 +368,12 @@ public sealed class ChangeArchiveReplayerTests
     private static byte[] Grant(long id, long ttlMs) => new GrantLeaseCommand(id, ttlMs).Encode().ToArray();
 
     private void Apply(byte[] command, long elapsedMs = 0) => Assert.Equal(KvStatus.Done, new Step(command, elapsedMs).ApplyTo(_store).Status);
+
+    private byte[] StartClockAndBackUp()
+    {
+        Apply(CommandGenerators.Encode(new SetClockCommand(StartMs, IdleMs: 0)));
+        return SnapshotBytes.Write(_store.Current);
+    }
 
     private byte[] Archive(long after, long? nowMs = null)
     {

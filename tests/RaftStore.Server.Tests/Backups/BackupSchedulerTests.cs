@@ -100,8 +100,14 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         long interrupted = await PutAsync(node);
         await ArchivedAsync(node, interrupted);
         await node.StopAsync();
-        string path = Path.Combine(Target, Catalog().Changes.First(file => file.Revision == interrupted).Path);
-        Array.ForEach([.. Catalog().Changes.Where(file => file.After == interrupted)], file => File.Delete(Path.Combine(Target, file.Path)));
+        BackupCatalog catalog = Catalog();
+        string path = Path.Combine(Target, catalog.Changes.First(file => file.Revision == interrupted).Path);
+        Array.ForEach([.. catalog.Changes.Where(file => file.After == interrupted)], file => File.Delete(Path.Combine(Target, file.Path)));
+        using (BackupArchive archive = Open())
+        {
+            archive.Publish(catalog.Manifest! with { Last = catalog.Changes.LastOrDefault(file => file.Revision < interrupted) });
+        }
+
         await File.WriteAllBytesAsync(path, (await File.ReadAllBytesAsync(path))[..^70]);
 
         node = await StartAsync();
@@ -109,6 +115,38 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         await ArchivedAsync(node, last);
 
         Assert.Equal(last - 1, RestoredKeys());
+    }
+
+    // Defect: the node trusted its memory, so it reported later revisions as archived although they could not be restored.
+    [Theory]
+    [InlineData("changes", false)]
+    [InlineData("changes", true)]
+    [InlineData("snap", true)]
+    [InlineData("manifest", false)]
+    public async Task Target_LosesOrDamagesAFile_IsRepaired(string kind, bool isDamaged)
+    {
+        RaftStoreServer node = await StartAsync();
+        await ArchivedAsync(node, 1);
+        long[] revisions = new long[3];
+        for (int i = 0; i < revisions.Length; i++)
+        {
+            await ArchivedAsync(node, revisions[i] = await PutAsync(node));
+        }
+
+        BackupCatalog before = Catalog();
+        ArchiveFile file = kind == "snap" ? before.Backups[0] : before.Changes.First(one => one.Revision == revisions[1]);
+        string path = Path.Combine(Target, kind == "manifest" ? before.Manifest!.Path : file.Path);
+        File.Delete(path);
+        if (isDamaged)
+        {
+            await File.WriteAllTextAsync(path, "damaged");
+        }
+
+        await Eventually.HoldsAsync("the loss is repaired", () =>
+            Task.FromResult(Catalog().Manifest is { } manifest && (kind == "manifest" || manifest.Repaired.Contains(file) || !manifest.Keeps(file))));
+        await StatusAsync(node, "backups work again", status => status.LastError is null && status.ArchivedRevision == revisions[^1]);
+        Assert.Equal(revisions[^1] - 1, RestoredKeys());
+        Assert.Equal(kind == "snap" ? revisions[^1] : 1, Assert.Single(Catalog().Ranges()).FirstRevision);
     }
 
     // Defect: the node still reported the changes that it had written to the other target.
@@ -185,7 +223,8 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     [Fact]
     public async Task Node_ShortInterval_KeepsOnlyTheNewestBackups()
     {
-        RaftStoreServer node = await StartAsync(("backup-interval", "1s"), ("backup-keep", "1"));
+        RaftStoreServer node = await StartAsync(("backup-interval", "1s"), ("backup-keep", "1"), ("backup-keep-hourly", "0"), ("backup-keep-daily", "0"),
+            ("backup-keep-weekly", "0"));
         string first = (await ArchivedAsync(node, 1)).Backups[^1].Name;
 
         await StatusAsync(node, "the first backup is pruned", status => status.Backups is [var only] && only.Name != first);
@@ -198,6 +237,17 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     [InlineData("backup-key-file", "/nowhere/key", "the key file cannot be read")]
     public async Task Start_InvalidFlag_IsRefused(string flag, string value, string error)
         => Assert.Contains(error, (await Assert.ThrowsAsync<SettingsException>(() => StartAsync((flag, value)))).Message, StringComparison.Ordinal);
+
+    [Fact]
+    public async Task Start_KeyFileThatCanOnlyDecrypt_IsRefused()
+    {
+        string key = Path.Combine(_directory.FullName, "key");
+        await File.WriteAllTextAsync(key, "# RaftStore backup key, do not delete");
+
+        SettingsException failure = await Assert.ThrowsAsync<SettingsException>(() => StartAsync(("backup-key-file", key)));
+
+        Assert.Contains("not a # comment must be a key", failure.Message, StringComparison.Ordinal);
+    }
 
     private static bool TryBlock(string folder)
     {

@@ -1,0 +1,138 @@
+using System.Collections.Immutable;
+using System.Security.Cryptography;
+using System.Text;
+
+namespace RaftStore.Backup;
+
+/// <summary>What a cluster has reported as restorable. It is read by name, so it shows the files that a listing leaves out and those that are gone.</summary>
+/// <remarks>The file <c>CLUSTER/manifest</c> is text, and is replaced after each backup and each file of changes:
+/// <code>
+/// raftstore-manifest 1
+/// members NAME,NAME
+/// from REVISION
+/// backup FILE          any number of these lines
+/// last FILE            at most one
+/// lost FILE            any number
+/// repaired FILE        any number
+/// sha256 HEX           of all bytes before this line
+/// </code>
+/// </remarks>
+public sealed record BackupManifest(ClusterId Cluster)
+{
+    /// <summary>Enough for the most backups that the retention flags allow.</summary>
+    internal const int MaxBytes = 8 << 20;
+
+    private const string FirstLine = "raftstore-manifest 1";
+
+    private static readonly ImmutableSortedSet<ArchiveFile> None = ImmutableSortedSet.Create<ArchiveFile>(ArchiveFile.ByName);
+
+    /// <summary>The names of the cluster's members, separated by commas. They help people to tell clusters apart.</summary>
+    public string Members { get; init; } = "";
+
+    /// <summary>Files of changes that end before this revision have been pruned.</summary>
+    public long FirstRevision { get; init; }
+
+    /// <summary>The verified backups, oldest first.</summary>
+    public ImmutableSortedSet<ArchiveFile> Backups { get; init; } = None;
+
+    /// <summary>The newest file of changes, or null. Each such file names the one before it.</summary>
+    public ArchiveFile? Last { get; init; }
+
+    /// <summary>The files that were found missing or damaged, and that the cluster has not made up for yet.</summary>
+    public ImmutableSortedSet<ArchiveFile> Lost { get; init; } = None;
+
+    /// <summary>Lost files after which the cluster has archived the same changes again, or has taken a new backup.</summary>
+    public ImmutableSortedSet<ArchiveFile> Repaired { get; init; } = None;
+
+    /// <summary>The newest revision in any file that the manifest names; 0 if it names none.</summary>
+    public long LastRevision => Math.Max(Backups.Max?.Revision ?? 0, Last?.Revision ?? 0);
+
+    /// <summary>The file's path below the target.</summary>
+    public string Path => $"{Cluster}/manifest";
+
+    /// <summary>False if a file has been pruned, or was never a verified backup.</summary>
+    public bool Keeps(ArchiveFile file) => file.After is null ? Backups.Contains(file) : file.Revision >= FirstRevision;
+
+    /// <summary>Adds a file that has been written and read back.</summary>
+    public BackupManifest With(ArchiveFile file) => file.After is null ? this with { Backups = Backups.Add(file) } : this with { Last = file };
+
+    /// <summary>Adds files that are missing or damaged, unless they are pruned or repaired.</summary>
+    public BackupManifest WithLost(IEnumerable<ArchiveFile> files) =>
+        this with { Lost = Lost.Union(files.Where(file => Keeps(file) && !Repaired.Contains(file))) };
+
+    /// <summary>Moves files from <see cref="Lost"/> to <see cref="Repaired"/>.</summary>
+    public BackupManifest WithRepaired(IReadOnlyCollection<ArchiveFile> files) => this with
+    {
+        Backups = Backups.Except(files),
+        Last = Last is null || files.Contains(Last) ? null : Last,
+        Lost = Lost.Except(files),
+        Repaired = Repaired.Union(files),
+    };
+
+    /// <summary>Adds what a node knew earlier. The manifest has no lock, so a slow node may overwrite it with an older one.</summary>
+    public BackupManifest Merge(BackupManifest earlier) => (this with
+    {
+        Backups = Backups.Union(earlier.Backups.Where(backup => ArchiveFile.ByName.Compare(backup, Backups.Max) > 0 && !Repaired.Contains(backup))),
+        Last = earlier.Last is { } last && last.Revision > (Last?.Revision ?? 0) && Keeps(last) && !Repaired.Contains(last) ? last : Last,
+    }).WithLost(earlier.Lost);
+
+    /// <summary>Leaves out the backups that the retention rules do not select, and the changes that only those need.</summary>
+    /// <param name="verified">A backup that is always kept. If the manifest lacks it, or if files are lost, nothing is left out.</param>
+    public BackupManifest Pruned(RetentionPolicy retention, ArchiveFile verified)
+    {
+        if (!Backups.Contains(verified) || !Lost.IsEmpty)
+        {
+            return this;
+        }
+
+        long first = Math.Max(FirstRevision, Math.Min(Backups[Math.Max(0, Backups.Count - retention.Last)].Revision, verified.Revision));
+        return this with
+        {
+            FirstRevision = first,
+            Backups = None.Union(retention.Select(Backups)).Add(verified),
+            Last = Last?.Revision >= first ? Last : null,
+            Repaired = None.Union(Repaired.Where(file => file.Revision >= first)),
+        };
+    }
+
+    /// <summary>True if both manifests have the same text.</summary>
+    public bool HasSameText(BackupManifest other) => Encode().AsSpan().SequenceEqual(other.Encode());
+
+    /// <returns>Null if the bytes are damaged.</returns>
+    internal static BackupManifest? Decode(ClusterId cluster, ReadOnlySpan<byte> bytes)
+    {
+        int end = bytes.LastIndexOf("sha256 "u8);
+        if (end < 0 || !bytes[end..].SequenceEqual(ChecksumOf(bytes[..end]))
+            || Encoding.UTF8.GetString(bytes[..end]).Split('\n') is not [FirstLine, .. var rest])
+        {
+            return null;
+        }
+
+        ILookup<string, string> lines = rest.Select(line => line.Split(' ', 2)).ToLookup(parts => parts[0], parts => parts[^1]);
+        return !long.TryParse(lines["from"].FirstOrDefault(), NumberStyles.None, CultureInfo.InvariantCulture, out long first) ? null : new(cluster)
+        {
+            Members = string.Concat(lines["members"].SelectMany(text => text).Where(letter => !char.IsControl(letter))),
+            FirstRevision = first,
+            Backups = Files("backup"),
+            Last = Files("last").Max,
+            Lost = Files("lost"),
+            Repaired = Files("repaired"),
+        };
+
+        ImmutableSortedSet<ArchiveFile> Files(string kind) => None.Union(lines[kind].Select(name => ArchiveFile.Parse(cluster, name, 0)).OfType<ArchiveFile>());
+    }
+
+    internal byte[] Encode()
+    {
+        IEnumerable<string> lines =
+        [
+            FirstLine, $"members {Members}", FormattableString.Invariant($"from {FirstRevision}"),
+            .. Backups.Select(file => $"backup {file.Name}"), .. Last is null ? Array.Empty<string>() : [$"last {Last.Name}"],
+            .. Lost.Select(file => $"lost {file.Name}"), .. Repaired.Select(file => $"repaired {file.Name}"),
+        ];
+        byte[] text = Encoding.UTF8.GetBytes(string.Concat(lines.Select(line => line + "\n")));
+        return [.. text, .. ChecksumOf(text)];
+    }
+
+    private static byte[] ChecksumOf(ReadOnlySpan<byte> text) => Encoding.ASCII.GetBytes($"sha256 {Convert.ToHexStringLower(SHA256.HashData(text))}\n");
+}
