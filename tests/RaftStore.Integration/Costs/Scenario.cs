@@ -123,8 +123,10 @@ internal sealed class Scenario(Call call, ImmutableSortedDictionary<Factor, int>
         Factor.OldVersions or Factor.Limit => 1 << 10,
 
         // A role must fit into a request of 16 KiB.
-        Factor.Prefixes => 1 << 8,
-        Factor.Leases or Factor.Permissions => 1 << 8,
+        Factor.Prefixes or Factor.Leases => 1 << 8,
+
+        // A role also has a permission for each prefix, and its JSON must fit into 16 KiB.
+        Factor.Permissions => 1 << 6,
         Factor.Roles or Factor.Depth => 1 << 4,
         _ => 1,
     };

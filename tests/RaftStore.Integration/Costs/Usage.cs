@@ -31,6 +31,10 @@ internal sealed record Usage(long Estimate, string? Refusal, long RequestBytes, 
     /// <summary>This many bytes of a request or a response count as one key. The shortest operation has about as many.</summary>
     private const int BytesPerKey = 16;
 
+    /// <summary>Each new watch is a request of its own, which waits for a quorum's confirmation. That took 0.3 ms of CPU, for 512 and for 4,096
+    /// watches.</summary>
+    private const int KeysPerNewWatch = 64;
+
     private const int AllocatedBytesPerKey = 256;
 
     /// <summary>About what an empty node of 256 MiB has for responses and one oversized response (docs/capacity.md).</summary>
@@ -60,7 +64,8 @@ internal sealed record Usage(long Estimate, string? Refusal, long RequestBytes, 
     private static long UnlimitedKeys(Scenario scenario) => scenario.Call switch
     {
         Call.List => scenario.History * scenario.RangeKeys / scenario.Keys,
-        Call.Watch => scenario.Has(Factor.InThePast) ? scenario[Factor.Watches] * scenario.History / scenario.Prefixes : 0,
+        Call.Watch => (scenario[Factor.Watches] * KeysPerNewWatch)
+            + (scenario.Has(Factor.InThePast) ? scenario[Factor.Watches] * scenario.History / scenario.Prefixes : 0),
         _ => scenario.Has(Factor.WatchElsewhere) ? 0 : scenario[Factor.Watches] * scenario.Changes / scenario.Prefixes,
     };
 }
