@@ -97,12 +97,12 @@ internal static class CommandLayout
             : FormattableString.Invariant($"condition {bytes[3]} with revision {condition.Revision} of command kind {bytes[0]} is not known to this version");
     }
 
-    /// <summary>Decodes a command if its kind is <c>TCommand</c>. The command must have passed <see cref="KvCommand.Check"/>.</summary>
+    /// <summary>Decodes a command if its kind is <c>TCommand</c>. The command must be a no-op, or have passed <see cref="KvCommand.Check"/>.</summary>
     internal static bool TryRead<TCommand>(ReadOnlySpan<byte> bytes, out TCommand command)
         where TCommand : struct, ICommand<TCommand>, allows ref struct
     {
         command = default;
-        return bytes[0] == TCommand.Kind && TCommand.Read(bytes, out command) is null;
+        return !bytes.IsEmpty && bytes[0] == TCommand.Kind && TCommand.Read(bytes, out command) is null;
     }
 
     /// <exception cref="ArgumentOutOfRangeException">The key is empty or too long.</exception>

@@ -128,6 +128,10 @@ public sealed class KvCommandTests
         Assert.NotNull(KvCommand.CheckRequest([]));
     }
 
+    // Defect: a node stopped when it reported a no-op as slow, such as one that dropped the history of 100,000 keys.
+    [Fact]
+    public void AccountOf_NoOp_IsNone() => Assert.Equal(0, KvCommand.AccountOf([]));
+
     [Fact]
     public void ChangeSettings_InvalidChanges_AreRefused()
     {
