@@ -45,6 +45,9 @@ public sealed class RevertPreview
     /// <summary>The keys that would get their old value back.</summary>
     public long Puts { get; private set; }
 
+    /// <summary>What the new versions of those keys would add to the store's size, in bytes.</summary>
+    public long PutBytes { get; private set; }
+
     /// <summary>The keys that would be deleted.</summary>
     public long Deletes { get; private set; }
 
@@ -70,6 +73,7 @@ public sealed class RevertPreview
         if (RevertCheck.IsReverted(target, current))
         {
             (Puts, Deletes) = target is null ? (Puts, Deletes + 1) : (Puts + 1, Deletes);
+            PutBytes += target?.StoredBytes + KvLimits.VersionOverheadBytes ?? 0;
         }
         else if (DiffScan.HasLease(target, current) && DiffScan.Differs(target, current) && ++Leased <= MaxLeasedKeys && _leasedKeyBytes < MaxLeasedKeyBytes)
         {

@@ -102,7 +102,7 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
         }
 
         RevertCommand command = new(prefix, revision, unchangedSince ?? long.MaxValue);
-        ChangeOutcome outcome = await store.RevertAsync(call, command, preview is null ? 1 : RequestCost.Estimate(preview));
+        ChangeOutcome outcome = await store.RevertAsync(call, command, preview is null ? 1 : RequestCost.Estimate(preview), preview?.PutBytes ?? 0);
         KvResult result = outcome.Result;
         return outcome.Problem is null
             ? (new RevertResponse(result.Revision, revision, result.Version, result.Deleted, preview?.Leased ?? 0, preview?.LeasedKeys ?? []), null)

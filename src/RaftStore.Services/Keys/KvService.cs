@@ -114,8 +114,10 @@ internal sealed class KvService(
 
     /// <summary>Proposes a revert, and waits for its outcome.</summary>
     /// <param name="seats">The cost in fair queuing, from the revert's preview.</param>
-    public ValueTask<ChangeOutcome> RevertAsync(ServiceCallContext call, RevertCommand command, long seats) =>
-        ProposeAsync(call, command.Encode(), seats, ranges: 0, hasValues: true, ContinuationThread.ThreadPool);
+    /// <param name="putBytes">What the restored values add to the store, from the preview. The command's length does not tell.</param>
+    public ValueTask<ChangeOutcome> RevertAsync(ServiceCallContext call, RevertCommand command, long seats, long putBytes) => quota.HasRoomFor(putBytes)
+        ? ProposeAsync(call, command.Encode(), seats, ranges: 0, hasValues: true, ContinuationThread.ThreadPool)
+        : ValueTask.FromResult(RefuseWrite(RefusalReason.NodeQuota));
 
     /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
     /// outcome.</summary>

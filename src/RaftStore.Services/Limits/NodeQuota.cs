@@ -19,8 +19,12 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
 
     /// <summary>True if the store's size on this node plus <c>moreBytes</c> exceeds the quota. A read replica always returns false, because its quota must not
     /// make the cluster read-only.</summary>
-    public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes
+    public bool IsExceeded(long moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes
         && !host.IsReadReplica;
+
+    /// <summary>True if more bytes fit into the quota, once the history that this node may drop is gone.</summary>
+    public bool HasRoomFor(long moreBytes) => moreBytes == 0 || !IsExceeded(moreBytes)
+        || (host.Replica?.View is { } view && view.Table<QuotasView>().All.Count > 0 && view.LiveBytes + moreBytes <= settings.QuotaBytes);
 
     /// <summary>Rechecks <see cref="IsExceeded"/> on the newest state, in case keys were just deleted. If the store is full, makes it read-only.</summary>
     /// <returns>True if this node must reject the write. False if the write should be proposed, because it may fit in the quota or because the store is already

@@ -2,6 +2,7 @@ using System.Net.Http.Headers;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using RaftStore.Cluster.Hosting;
 using RaftStore.Contracts;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
@@ -51,6 +52,23 @@ public sealed class ChangeApiTests : IAsyncLifetime
 
         // With Last-Modified alone, a browser or a proxy may serve the value again without asking.
         Assert.True(plain.Headers.CacheControl?.NoCache);
+    }
+
+    // RFC 9110 §8.8.2.1: Last-Modified must not be later than Date.
+    [Fact]
+    public async Task Get_WrittenUnderAClockThatIsAhead_IsNotLastModifiedInTheFuture()
+    {
+        ReplicaHost host = _server.Service<ReplicaHost>();
+        DateTimeOffset tomorrow = DateTimeOffset.UtcNow.AddDays(1);
+        _server.Client.DefaultRequestHeaders.Add("Prefer", "author");
+
+        // The leader corrects the time only if its own clock steps.
+        await host.StartedReplica.WriteAsync(new Kv.Commands.SetClockCommand(tomorrow.ToUnixTimeMilliseconds(), null).Encode(), host.Clock.NowMs + 120_000);
+        await PutAsync("k", "1");
+        using HttpResponseMessage response = await SendAsync("GET /v1/kv/k");
+
+        Assert.True(DateTimeOffset.Parse(response.Headers.GetValues("RaftStore-Time").Single(), null) > tomorrow.AddHours(-1));
+        Assert.Equal(response.Headers.Date, response.Content.Headers.LastModified);
     }
 
     [Fact]

@@ -43,6 +43,20 @@ public sealed class QuotaApiTests
         await OkAsync(server, "PUT /v1/kv/b", "v");
     }
 
+    // Defect: only the short command counted, so the restored values made the whole cluster read-only.
+    [Fact]
+    public async Task Revert_TooLargeForTheNodesQuota_IsRefusedAlone()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("quota", "100000"));
+        await OkAsync(server, "PUT /v1/kv/a/large", new string('v', 60_000));
+        await OkAsync(server, "PUT /v1/kv/a/small", new string('v', 10_000));
+        await OkAsync(server, "DELETE /v1/kv?prefix=a/");
+
+        await ProblemAssert.IsAsync(ProblemType.QuotaReached, await SendAsync(server, "POST /v1/revert?prefix=a/", """{"to":"3"}"""));
+
+        await OkAsync(server, "POST /v1/revert?prefix=a/small", """{"to":"3"}""");
+    }
+
     [Fact]
     public async Task Quota_Reached_RefusesWritesOfBothApisAndSaysWhy()
     {

@@ -158,6 +158,26 @@ public sealed class FairQueuingTests
     }
 
     [Fact]
+    public async Task Revert_WhileTheLogHangs_HoldsASeatForEachKeyAndForItsBytes()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"), ("enable-fault-injection", "true"));
+        using EtcdCaller etcd = new(server.BaseAddress);
+        PriorityLevel writes = Levels(server).Single(level => level.Name == "writes");
+        RequestOp[] puts =
+            [.. Enumerable.Range(0, 10).Select(key => new RequestOp { RequestPut = new() { Key = EtcdCaller.Bytes($"k/{key}"), Value = new byte[4096] } })];
+        await etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] });
+        (await server.Client.DeleteAsync("/v1/kv?prefix=k/")).EnsureSuccessStatusCode();
+        (await server.Client.PostAsync("/v1/faults", Json("""{"stallLogMs":600000}"""))).EnsureSuccessStatusCode();
+
+        Task<HttpResponseMessage> revert = server.Client.PostAsync("/v1/revert?prefix=k/", Json("""{"to":"2"}"""));
+        await TestServer.UntilAsync(() => Task.FromResult(writes.Load.UsedSeats > 0), "the revert has its seats");
+        long seats = writes.Load.UsedSeats;
+        (await server.Client.DeleteAsync("/v1/faults")).EnsureSuccessStatusCode();
+
+        Assert.Equal((1 + 10 + 20, HttpStatusCode.OK), (seats, (await revert).StatusCode));
+    }
+
+    [Fact]
     public async Task Write_FairQueuingIsDisabled_NeedsNoSeat()
     {
         await using TestServer server = await TestServer.StartReadyAsync(("disable-fair-queuing", "true"));
