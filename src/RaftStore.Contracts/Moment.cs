@@ -4,8 +4,8 @@ using System.Text.RegularExpressions;
 
 namespace RaftStore.Contracts;
 
-/// <summary>A point in the store's history: a revision (<c>42</c>), an age (<c>10m</c>), or an RFC 3339 time (<c>2026-03-01T12:00:00Z</c>). Exactly one of
-/// the three properties is set.</summary>
+/// <summary>A point in the store's history: a revision (<c>42</c>), an age (<c>10m</c>, <c>1h30m</c>), or an RFC 3339 time (<c>2026-03-01T12:00:00Z</c>).
+/// Exactly one of the three properties is set.</summary>
 public sealed partial record Moment
 {
     /// <summary>What <see cref="TryParse"/> accepts, as the end of an error message.</summary>
@@ -46,18 +46,18 @@ public sealed partial record Moment
     /// <summary>Parses a moment; see <see cref="Syntax"/>. A time without a zone is refused, because the client's and the server's zones may differ.</summary>
     public static bool TryParse(string? text, [NotNullWhen(true)] out Moment? moment)
     {
-        (string duration, int factor) = text is [.. var days, 'd'] ? (days + "h", 24) : (text ?? "", 1);
+        text ??= "";
         if (long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long revision))
         {
             moment = FromRevision(revision);
         }
-        else if (ApiDuration.TryParse(duration, out long ms) && ms < TimeSpan.MaxValue.TotalMilliseconds / 24)
+        else if (ParseAge(text) is { } age)
         {
-            moment = FromAge(TimeSpan.FromMilliseconds(ms * factor));
+            moment = FromAge(age);
         }
         else
         {
-            moment = Rfc3339().IsMatch(duration) && DateTimeOffset.TryParse(duration.ToUpperInvariant(), CultureInfo.InvariantCulture, out DateTimeOffset time)
+            moment = Rfc3339().IsMatch(text) && DateTimeOffset.TryParse(text.ToUpperInvariant(), CultureInfo.InvariantCulture, out DateTimeOffset time)
                 ? FromTime(time) : null;
         }
 
@@ -73,6 +73,25 @@ public sealed partial record Moment
     /// <summary>The text that <see cref="TryParse"/> reads.</summary>
     public override string ToString() => Revision?.ToString(CultureInfo.InvariantCulture)
         ?? (Age is { } age ? ApiDuration.Format((long)age.TotalMilliseconds) : Format(Time!.Value));
+
+    /// <summary>Adds up the parts of an age such as <c>1h30m</c>; null if the text is something else.</summary>
+    private static TimeSpan? ParseAge(string text)
+    {
+        long totalMs = 0;
+        foreach (string part in AgeParts().Match(text).Groups["part"].Captures.Select(capture => capture.Value))
+        {
+            (string duration, int factor) = part is [.. var days, 'd'] ? (days + "h", 24) : (part, 1);
+            if (!ApiDuration.TryParse(duration, out long ms) || (totalMs += ms * factor) >= TimeSpan.MaxValue.TotalMilliseconds)
+            {
+                return null;
+            }
+        }
+
+        return AgeParts().IsMatch(text) ? TimeSpan.FromMilliseconds(totalMs) : null;
+    }
+
+    [GeneratedRegex(@"\A(?<part>[0-9]+(?:ms|s|m|h|d)){1,5}\z")]
+    private static partial Regex AgeParts();
 
     [GeneratedRegex(@"\A[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,9})?([Zz]|[+-][0-9]{2}:[0-9]{2})\z")]
     private static partial Regex Rfc3339();

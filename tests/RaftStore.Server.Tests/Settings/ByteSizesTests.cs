@@ -33,6 +33,20 @@ public sealed class ByteSizesTests
     [InlineData("٣s")]
     public void Duration_AnythingElse_IsRefused(string text) => Assert.False(ApiDuration.TryParse(text, out _));
 
+    // Go 1.24's time.ParseDuration, and so etcdctl, also adds up the parts of 1h30m.
+    [Theory]
+    [InlineData("1h30m", 5_400_000L)]
+    [InlineData("1d12h", 129_600_000L)]
+    [InlineData("2m3s4ms", 123_004L)]
+    [InlineData("7d", 604_800_000L)]
+    [InlineData("1h30", null)]
+    [InlineData("1h 30m", null)]
+    [InlineData("1h\n", null)]
+    [InlineData("", null)]
+    [InlineData("27000000d", null)]
+    public void Age_OfSeveralParts_IsTheirSum(string text, long? expectedMs) =>
+        Assert.Equal(expectedMs, Moment.TryParse(text, out Moment? moment) ? (long)moment.Age!.Value.TotalMilliseconds : null);
+
     [Theory]
     [InlineData("0", 0)]
     [InlineData("17", 17)]

@@ -11,8 +11,8 @@ const MAX_ATTEMPTS = 10;
 
 /** The revision of what a user typed. An age counts from the browser's clock, because a node's clock may be the wrong one. */
 export async function findRevision(text) {
-  const [, amount, unit] = text.match(/^(\d+) ?(ms|s|m|h|d)$/) ?? [];
-  const when = unit ? Math.max(0, Date.now() - amount * UNITS_MS[unit])
+  const ageMs = [...text.matchAll(/(\d+) ?(ms|s|m|h|d)/g)].reduce((sum, [, amount, unit]) => sum + amount * UNITS_MS[unit], 0);
+  const when = /^(\d+ ?(ms|s|m|h|d) ?)+$/.test(text) ? Math.max(0, Date.now() - ageMs)
     : /^\d\d?:\d\d(:\d\d)?$/.test(text) ? Date.parse(`${new Date().toDateString()} ${text}`)
     : /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/i.test(text) ? Date.parse(text.toUpperCase().replace(' ', 'T')) : NaN;
   if (Number.isNaN(when) && !/^\d+$/.test(text)) {
