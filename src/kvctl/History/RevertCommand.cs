@@ -1,96 +1,142 @@
+using Grpc.Core;
+using RaftStore.Backup;
 using RaftStore.Client;
 using RaftStore.Contracts;
+using RaftStore.Kvctl.Backups;
+using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.History;
 
 /// <summary><c>kvctl revert PREFIX --to MOMENT</c>: puts a prefix back as it was, in one new revision.</summary>
-internal static class RevertCommand
+internal sealed class RevertCommand
 {
     /// <summary>How many keys the preview shows, so that it fits on a screen or two.</summary>
     private const int ShownKeys = 10;
 
+    private readonly Argument<string> _prefix = new("PREFIX") { Description = "Revert the keys that begin with this; \"\" is every key." };
+    private readonly MomentOption _to = new("--to", "The revision, age (10m) or time (2026-03-01T12:00:00Z) to return to.") { Required = true };
+    private readonly Option<bool> _dryRun = new("--dry-run") { Description = "Show the whole diff, and change nothing." };
+    private readonly Option<bool> _yes = new("--yes", "-y") { Description = "Do not ask. Without this, the answer is read from standard input." };
+
+    private readonly Option<string> _fromBackup = new("--from-backup")
+    {
+        Description = "Take the old values from the automatic backups in the nodes' --backup-to, if the history no longer has them.",
+        HelpName = "TARGET",
+    };
+
+    private readonly ArchiveOptions _archive = new();
+
     public static Command Create()
     {
-        var prefix = new Argument<string>("PREFIX") { Description = "Revert the keys that begin with this; \"\" is every key." };
-        var to = new MomentOption("--to", "The revision, age (10m) or time (2026-03-01T12:00:00Z) to return to.") { Required = true };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Show the whole diff, and change nothing." };
-        var yes = new Option<bool>("--yes", "-y") { Description = "Do not ask. Without this, the answer is read from standard input." };
+        RevertCommand revert = new();
         var command = new Command("revert", "Puts a prefix back as it was, in one new revision. Shows what it will do, and asks. Keys with a lease are left "
             + "alone. Exits with 1 if you decline, and with 3 if the prefix changed after the preview.\n\nExample: kvctl revert config/ --to 10m")
         {
-            prefix, to, dryRun, yes,
+            revert._prefix, revert._to, revert._dryRun, revert._yes, revert._fromBackup,
         };
-        command.SetAction(isWrite: true, async (session, cancellationToken) =>
-        {
-            string text = session.Parsed.GetValue(prefix)!;
-            (byte[] bytes, string word, bool isDryRun) = (session.PrefixBytes(text), TextFormat.ShellWord(text), session.Parsed.GetValue(dryRun));
-            try
-            {
-                Moment target = Moment.FromRevision(await MomentOption.ResolveAsync(session, to.GetValue(session)!, cancellationToken));
-                RevertResult preview = await session.Client.History.PreviewRevertAsync(bytes, target, cancellationToken);
-                (bool isFinal, bool asks) = (isDryRun || preview.Puts + preview.Deletes == 0, !session.Parsed.GetValue(yes));
-                await ShowAsync(session, bytes, preview, isFinal, asks, cancellationToken);
-                if (preview is { To: <= 1, Deletes: > 0 })
-                {
-                    session.Note("the whole store was still empty at that moment");
-                }
-
-                if (isFinal)
-                {
-                    return ExitCode.Ok;
-                }
-
-                if (!asks || await AskAsync(session, $"Revert {word} to revision {preview.To}? {Effects(preview)}.", cancellationToken))
-                {
-                    return await RevertAsync(session, bytes, word, preview, cancellationToken);
-                }
-            }
-            catch (OperationCanceledException e) when (!e.MayHaveBeenApplied())
-            {
-                session.Note("interrupted; nothing was changed");
-                return ExitCode.Unavailable;
-            }
-
-            session.Note("nothing was changed");
-            return ExitCode.NotFound;
-        });
+        revert._archive.AddTo(command);
+        command.SetAction(isWrite: true, revert.RunAsync);
         return command;
+    }
+
+    private async Task<int> RunAsync(Session session, CancellationToken cancellationToken)
+    {
+        (byte[] prefix, Moment to) = (session.PrefixBytes(session.Parsed.GetValue(_prefix)!), _to.GetValue(session)!);
+        string? target = session.Parsed.GetValue(_fromBackup);
+        if (target is null && _archive.All.FirstOrDefault(option => session.Parsed.GetResult(option) is { Implicit: false }) is { } stray)
+        {
+            throw new UsageException($"{stray.Name} needs --from-backup");
+        }
+
+        using BackupRevert? backup = target is null ? null : new(session, prefix);
+        try
+        {
+            if (backup is not null)
+            {
+                await backup.PrepareAsync(_archive, target!, to, namesAllLeased: session.Parsed.GetValue(_dryRun), cancellationToken);
+                return await ConfirmAsync(session, backup, cancellationToken);
+            }
+
+            Moment revision = Moment.FromRevision(await MomentOption.ResolveAsync(session, to, cancellationToken));
+            RevertResult preview = await session.Client.History.PreviewRevertAsync(prefix, revision, cancellationToken);
+            return await ConfirmAsync(session, new HistoryRevert(session.Client.History, prefix, preview), cancellationToken);
+        }
+        catch (OperationCanceledException e) when (!e.MayHaveBeenApplied() && backup is not { HasBegun: true })
+        {
+            session.Note("interrupted; nothing was changed");
+            return ExitCode.Unavailable;
+        }
+        catch (BackupException failure)
+        {
+            string message = failure.Message.Replace("with --revision", "with --to", StringComparison.Ordinal);
+            return ArchiveOptions.Report(session, new BackupException(failure.Error, $"revert: not applied: {message}", failure));
+        }
+        catch (EtcdException failure)
+        {
+            bool isUnknown = backup!.HasBegun && !failure.IsDenied
+                && failure.Code is not (StatusCode.InvalidArgument or StatusCode.ResourceExhausted or StatusCode.FailedPrecondition);
+            session.Note($"revert: {(isUnknown ? "outcome unknown: it may have been applied, so run it again" : "not applied")}. {failure.Message}");
+            return isUnknown ? ExitCode.Unknown : failure.IsDenied ? ExitCode.Denied
+                : failure.Code == StatusCode.InvalidArgument ? ExitCode.Usage : ExitCode.Unavailable;
+        }
+    }
+
+    /// <summary>Shows the preview, asks, and reverts.</summary>
+    private async Task<int> ConfirmAsync(Session session, IRevert revert, CancellationToken cancellationToken)
+    {
+        (RevertResult preview, string word) = (revert.Preview, TextFormat.ShellWord(session.Parsed.GetValue(_prefix)!));
+        (bool isFinal, bool asks) = (session.Parsed.GetValue(_dryRun) || preview.Puts + preview.Deletes == 0, !session.Parsed.GetValue(_yes));
+        await ShowAsync(session, revert, isFinal, asks, cancellationToken);
+        if (preview is { To: <= 1, Deletes: > 0 })
+        {
+            session.Note("the whole store was still empty at that moment");
+        }
+
+        if (isFinal)
+        {
+            return ExitCode.Ok;
+        }
+
+        if (!asks || await AskAsync(session, $"Revert {word} to revision {preview.To}? {Effects(preview)}.", cancellationToken))
+        {
+            return await RevertAsync(session, revert, word, cancellationToken);
+        }
+
+        session.Note("nothing was changed");
+        return ExitCode.NotFound;
     }
 
     private static string Effects(RevertResult result) => $"{TextFormat.Count(result.Puts, "key")} to restore, {result.Deletes} to delete";
 
     /// <param name="isFinal">True if no revert follows. Then the whole diff is shown.</param>
-    private static async Task ShowAsync(Session session, byte[] prefix, RevertResult preview, bool isFinal, bool asks, CancellationToken cancellationToken)
+    private static async Task ShowAsync(Session session, IRevert revert, bool isFinal, bool asks, CancellationToken cancellationToken)
     {
-        long keys = preview.Puts + preview.Deletes;
-        DiffOptions options = new() { To = Moment.FromRevision(preview.To), PageSize = isFinal || preview.Leased > 0 ? ListOptions.MaxPageSize : ShownKeys };
-        IAsyncEnumerable<EntryDifference> changes = session.Client.History
-            .DiffAsync(KeyRange.Prefix(prefix), Moment.FromRevision(preview.Revision), options, cancellationToken)
-            .Where(change => change is { Before: null or { Lease: 0 }, After: null or { Lease: 0 } })
-            .Take((int)Math.Min(keys, isFinal ? int.MaxValue : ShownKeys));
+        (long keys, int shown) = (revert.Preview.Puts + revert.Preview.Deletes, isFinal ? int.MaxValue : ShownKeys);
+        IAsyncEnumerable<EntryDifference> changes = revert.ListAsync(shown, cancellationToken).Take((int)Math.Min(keys, shown));
         if (!session.IsJson)
         {
-            await PrintTextAsync(session.Io, changes, preview, omitted: isFinal ? 0 : keys - ShownKeys);
+            await PrintTextAsync(session.Io, changes, revert, omitted: keys - shown);
         }
         else if (isFinal)
         {
-            string head = Json.Serialize(RevertOutput.Of(preview), HistoryJson.Default.RevertOutput)[..^1];
+            string head = Json.Serialize(RevertOutput.Of(revert.Preview), HistoryJson.Default.RevertOutput)[..^1];
             await DiffCommand.PrintJsonAsync(session, head, changes, withValues: true);
         }
         else if (asks)
         {
             // Standard output is reserved for the JSON result, but nobody should have to answer blind.
             using MemoryStream text = new();
-            await PrintTextAsync(session.Io with { Output = text }, changes, preview, omitted: keys - ShownKeys);
+            await PrintTextAsync(session.Io with { Output = text }, changes, revert, omitted: keys - shown);
             session.Io.Error.Write(Encoding.UTF8.GetString(text.ToArray()));
         }
     }
 
-    private static async Task PrintTextAsync(CommandIo io, IAsyncEnumerable<EntryDifference> changes, RevertResult preview, long omitted)
+    private static async Task PrintTextAsync(CommandIo io, IAsyncEnumerable<EntryDifference> changes, IRevert revert, long omitted)
     {
         await DiffCommand.PrintTextAsync(io, changes, withValues: true);
+        RevertResult preview = revert.Preview;
         string text = (omitted > 0 ? $"and {omitted} more; --dry-run shows all\n" : "") + (preview.Puts + preview.Deletes == 0
             ? $"nothing to revert from revision {preview.Revision} to {preview.To}; kvctl log shows when the prefix changed\n"
             : $"from revision {preview.Revision} back to {preview.To}: {Effects(preview)}\n");
@@ -99,7 +145,7 @@ internal static class RevertCommand
             long unnamed = preview.Leased - preview.LeasedKeys.Count;
             text += $"left alone because of a lease: {TextFormat.Count(preview.Leased, "key")}\n"
                 + string.Concat(preview.LeasedKeys.Select(key => $"    {TerminalEscaper.Line(key.Span)}\n"))
-                + (unnamed > 0 ? $"    and {unnamed} more; kvctl diff --keys-only shows them\n" : "");
+                + (unnamed > 0 ? $"    and {unnamed} more; {revert.ShowsAllLeased} shows them\n" : "");
         }
 
         io.Output.Write(Encoding.UTF8.GetBytes(text));
@@ -119,11 +165,10 @@ internal static class RevertCommand
         throw new UsageException("there was no answer, so nothing was changed. Add --yes to revert without asking");
     }
 
-    private static async Task<int> RevertAsync(Session session, byte[] prefix, string word, RevertResult preview, CancellationToken cancellationToken)
+    private static async Task<int> RevertAsync(Session session, IRevert revert, string word, CancellationToken cancellationToken)
     {
-        // kvctl opens no session. With a key, a revert that outlasts the node's request timeout can be retried until its result is known.
-        RevertOptions options = new() { UnchangedSince = preview.Revision, IdempotencyKey = $"revert-{Guid.NewGuid():n}" };
-        Task<RevertResult> reverting = session.Client.History.RevertAsync(prefix, Moment.FromRevision(preview.To), options, cancellationToken);
+        RevertResult preview = revert.Preview;
+        Task<RevertResult> reverting = revert.ApplyAsync(cancellationToken);
         if (await Task.WhenAny(reverting, Task.Delay(TimeSpan.FromSeconds(2), CancellationToken.None)) != reverting && !session.IsJson)
         {
             session.Note($"reverting {TextFormat.Count(preview.Puts + preview.Deletes, "key")}");

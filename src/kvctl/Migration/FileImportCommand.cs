@@ -106,7 +106,7 @@ internal static class FileImportCommand
     }
 
     /// <summary>Finds a key or a value that the cluster would refuse, so that the import does not stop halfway.</summary>
-    private static async Task CheckSizesAsync(Session session, ImportPlan plan, CancellationToken cancellationToken)
+    public static async Task CheckSizesAsync(Session session, ImportPlan plan, CancellationToken cancellationToken)
     {
         ClusterSettings settings;
         try

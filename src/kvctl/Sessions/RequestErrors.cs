@@ -98,6 +98,7 @@ internal static class RequestErrors
     {
         { Code: RaftStoreErrorCode.Compacted or RaftStoreErrorCode.TimeInDoubt } when command == "log" =>
             " Without --since and --until, the log shows all that is left.",
+        { Code: RaftStoreErrorCode.Compacted } when command == "revert" => " If the nodes take backups, add --from-backup with their --backup-to.",
         { Code: RaftStoreErrorCode.WrongCluster, Status: not null } => " Correct --endpoints or --cluster-id.",
         { Code: RaftStoreErrorCode.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
         _ when IsCertificateExpired(failure) => " " + RenewCertificate,

@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.RegularExpressions;
 using RaftStore.Client;
 using RaftStore.Kvctl.Tests.Fakes;
@@ -28,6 +29,11 @@ public sealed class UndoTests
         await RunAsync(SuggestedBy(reverted));
 
         Assert.Equal("other\tkept\n", await RunAsync("list"));
+
+        await Shell.RunAsync(["import", "-", "--timeout", "80s", "--endpoints", $"{cluster.Nodes[0].Endpoint}"],
+            Encoding.UTF8.GetBytes(await RunAsync("export app/ --revision 2")), isTerminal: false, _ => null);
+
+        Assert.Equal(13, await client.CountAsync(KeyRange.All));
 
         static string SuggestedBy(string output) => Regex.Match(output, "kvctl (revert .*)").Groups[1].Value + " --yes";
 

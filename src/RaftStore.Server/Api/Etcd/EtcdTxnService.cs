@@ -21,8 +21,8 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
         KvTransaction transaction = ToTransaction(request);
 
         // Transactions from kvctl mirror get a higher size limit. The kvctl mirror command adds a checkpoint key to each transaction, even if the transaction
-        // is already at the size limit. In addition, kvctl mirror sends a whole resync as a single transaction.
-        bool isMirrored = request.Compare is [var guard] && MirrorKeys.Contains(guard.Key.Span);
+        // is already at the size limit. In addition, kvctl mirror sends a whole resync as a single transaction, and so does kvctl revert --from-backup.
+        bool isMirrored = request.Compare is [var guard, ..] && MirrorKeys.Contains(guard.Key.Span);
         int mirrorBytes = isMirrored ? (int)Math.Min(node.Budget.TotalBytes / MirrorShare, HardLimits.MaxValueBytes) : 0;
         int uncountedBytes = (parts * PartOverheadBytes) + mirrorBytes;
         ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request), uncountedBytes);

@@ -1,0 +1,202 @@
+using RaftStore.Backup;
+using RaftStore.Client;
+using RaftStore.Contracts;
+using RaftStore.Kvctl.Backups;
+using RaftStore.Kvctl.Migration;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+using RaftStore.Raft;
+
+namespace RaftStore.Kvctl.History;
+
+/// <summary><c>kvctl revert --from-backup</c>: restores the backup in this process, and writes the keys of the prefix that differ from it.</summary>
+internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, IDisposable
+{
+    /// <summary>How often a step is sent if only keys with a lease make its conditions fail.</summary>
+    private const int MaxAttempts = 10;
+
+    private const long ProgressPeriodMs = 2000;
+
+    private readonly RevertSteps _writer = new(session);
+    private List<StoreEntry> _backup = [];
+    private BackupComparison _previewed = new();
+    private List<int> _steps = [];
+    private int _done;
+
+    /// <inheritdoc/>
+    public RevertResult Preview { get; private set; } = null!;
+
+    /// <inheritdoc/>
+    public string ShowsAllLeased => "--dry-run";
+
+    /// <summary>True once a write may have been sent.</summary>
+    public bool HasBegun { get; private set; }
+
+    private string Progress => $"{_done} of {TextFormat.Count(_previewed.Changes.Count, "change")}";
+
+    public void Dispose() => _writer.Dispose();
+
+    /// <summary>Reads the backup, compares it with the cluster, and sets <see cref="Preview"/>. Writes nothing.</summary>
+    /// <param name="to">A revision or a time.</param>
+    /// <param name="namesAllLeased">False to name as many keys with a lease as a revert from the history does.</param>
+    /// <exception cref="BackupException">The target cannot give the exact keys of that moment.</exception>
+    public async Task PrepareAsync(ArchiveOptions options, string target, Moment to, bool namesAllLeased, CancellationToken cancellationToken)
+    {
+        using BackupArchive archive = options.Open(session, target, cancellationToken);
+        ClusterId? chosen = options.SourceCluster(session);
+
+        // Fail now if the cluster is down or the prefix is forbidden, and not after the download.
+        await session.Client.CountAsync(KeyRange.Prefix(prefix), cancellationToken: cancellationToken);
+        string? own = (await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken)).ClusterId;
+        to = chosen is null || chosen.ToString() == own ? await ResolveIfRecentAsync(to, cancellationToken) : to;
+        long revision = await Task.Run(
+            () => Load(archive, chosen is null ? OwnCatalog(archive, own) : ArchiveOptions.Catalogs(archive, chosen)[0], to, cancellationToken),
+            cancellationToken);
+
+        _previewed = await BackupComparison.ReadAsync(session.Client, prefix, _backup, cancellationToken);
+        ImportPlan plan = RevertSteps.ToImport(_previewed.Changes);
+        await FileImportCommand.CheckSizesAsync(session, plan, cancellationToken);
+        _steps = await _writer.PlanAsync(_previewed.Changes, cancellationToken);
+        Preview = new RevertResult
+        {
+            Applied = false,
+            Revision = _previewed.Revision,
+            To = revision,
+            Puts = plan.Puts,
+            Deletes = plan.Deletes,
+            Leased = _previewed.Leased.Count,
+            LeasedKeys = [.. _previewed.Leased.Take(namesAllLeased ? int.MaxValue : Kv.History.RevertPreview.MaxLeasedKeys)],
+        };
+        if (_steps.Count > 1)
+        {
+            session.Note($"this revert is not atomic: it is too large for one transaction, so readers will see it in {_steps.Count} revisions. "
+                + "If it stops halfway, run it again");
+        }
+    }
+
+    /// <inheritdoc/>
+    public IAsyncEnumerable<EntryDifference> ListAsync(int count, CancellationToken cancellationToken) => _previewed.Changes
+        .Select(planned => planned.Change)
+        .Select(change => new EntryDifference { Key = change.Key, Before = change.Before, After = change.Value is { } value ? new(change.Key, value) : null })
+        .ToAsyncEnumerable();
+
+    /// <inheritdoc/>
+    public async Task<RevertResult> ApplyAsync(CancellationToken cancellationToken)
+    {
+        long? revision;
+        try
+        {
+            revision = await WriteAsync(cancellationToken);
+        }
+        finally
+        {
+            if (_done > 0 && _done < _previewed.Changes.Count)
+            {
+                session.Note($"stopped after {Progress}, for the following reason. Run the same command again to revert the rest");
+            }
+        }
+
+        return new RevertResult
+        {
+            Applied = revision is not null,
+            Revision = revision ?? Preview.Revision,
+            To = Preview.To,
+            Puts = Preview.Puts,
+            Deletes = Preview.Deletes,
+            Leased = Preview.Leased,
+            LeasedKeys = Preview.LeasedKeys,
+        };
+    }
+
+    /// <summary>Finds the running cluster's own backups. Another cluster's are never used by default, because its revisions mean other moments.</summary>
+    private static BackupCatalog OwnCatalog(BackupArchive archive, string? own)
+    {
+        if (BackupArchive.ParseCluster(own ?? "") is { } cluster && archive.List(cluster) is { LastRevision: > 0 } catalog)
+        {
+            return catalog;
+        }
+
+        throw new UsageException($"{archive.Location} holds no backups of this cluster, {own}. To use those of another one, choose it with "
+            + $"--source-cluster: {string.Join(", ", ArchiveOptions.Catalogs(archive, chosen: null).Select(other => other.Cluster))}");
+    }
+
+    /// <summary>Turns a time into a revision if the history still can. The backups lag behind, so a recent time could otherwise mean an older state.</summary>
+    private async Task<Moment> ResolveIfRecentAsync(Moment moment, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return Moment.FromRevision(await MomentOption.ResolveAsync(session, moment, cancellationToken));
+        }
+        catch (RaftStoreException old) when (old.Code is RaftStoreErrorCode.Compacted or RaftStoreErrorCode.TimeInDoubt)
+        {
+            return moment;
+        }
+    }
+
+    /// <summary>Keeps the prefix's keys, and frees the rest of the restored store. Blocks.</summary>
+    /// <returns>The restored revision.</returns>
+    private long Load(BackupArchive archive, BackupCatalog catalog, Moment to, CancellationToken cancellationToken)
+    {
+        RestorePoint point = new(to.Revision ?? long.MaxValue, to.Time?.UtcDateTime) { KeysOnly = true, Now = DateTime.UtcNow };
+        IEnumerable<ArchiveFile> files = catalog.Plan(point).Where(file => !(file.Time > point.Time));
+        RestoredStore restored = archive.Restore(catalog, point, ArchiveOptions.Progress(session, files, cancellationToken));
+        using Kv.Store.KvStore store = restored.Store;
+        using Kv.Reads.KvReader reader = store.OpenReader()!;
+        _backup = [.. reader.Read(new Kv.RangeQuery(Kv.KeyRange.Prefix(prefix))).Items()
+            .Select(item => new StoreEntry(item.Key, item.Value) { Lease = item.Lease })];
+        foreach (string warning in restored.Warnings)
+        {
+            session.Note(warning);
+        }
+
+        if (!session.IsJson)
+        {
+            session.Note($"revision {reader.View.Revision} of cluster {catalog.Cluster} has {TextFormat.Count(_backup.Count, "key")} with this prefix");
+        }
+
+        return reader.View.Revision;
+    }
+
+    /// <returns>The last step's revision; null if the prefix has changed.</returns>
+    private async Task<long?> WriteAsync(CancellationToken cancellationToken)
+    {
+        // The conditions of a step cover only its own keys. This covers the whole prefix, for as long as the user took to answer.
+        BackupComparison now = await BackupComparison.ReadAsync(session.Client, prefix, _backup, cancellationToken);
+        if (now.LastPut > _previewed.Revision || now.PermanentKeys != _previewed.PermanentKeys || !now.IsRestOf(_previewed, done: 0))
+        {
+            return null;
+        }
+
+        (long? revision, long nextProgressMs) = (null, Environment.TickCount64 + ProgressPeriodMs);
+        HasBegun = true;
+        foreach (int count in _steps)
+        {
+            for (int attempt = 1; (revision = await _writer.CommitAsync(Next(count), now.Revision, cancellationToken)) is null; attempt++)
+            {
+                now = await BackupComparison.ReadAsync(session.Client, prefix, _backup, cancellationToken);
+                if (now.IsRestOf(_previewed, _done + count))
+                {
+                    // The step was applied, but its response was lost.
+                    revision = now.LastPut > _previewed.Revision ? now.LastPut : now.Revision;
+                    break;
+                }
+
+                if (attempt == MaxAttempts || !now.IsRestOf(_previewed, _done))
+                {
+                    return null;
+                }
+            }
+
+            _done += count;
+            if (!session.IsJson && _steps.Count > 1 && Environment.TickCount64 >= nextProgressMs)
+            {
+                session.Note($"applied {Progress} so far");
+                nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
+            }
+        }
+
+        return revision;
+
+        List<PlannedChange> Next(int count) => now.Changes.GetRange(now.Changes.Count - (_previewed.Changes.Count - _done), count);
+    }
+}

@@ -1,0 +1,50 @@
+using RaftStore.Client;
+using RaftStore.Contracts;
+
+namespace RaftStore.Kvctl.History;
+
+/// <summary>A revert that has been previewed. The old values come from the cluster's history, or from its backups.</summary>
+internal interface IRevert
+{
+    RevertResult Preview { get; }
+
+    /// <summary>The command or option that names all keys with a lease.</summary>
+    string ShowsAllLeased { get; }
+
+    /// <summary>The changes that <see cref="Preview"/> counts, in key order.</summary>
+    /// <param name="count">How many the caller reads, at most.</param>
+    IAsyncEnumerable<EntryDifference> ListAsync(int count, CancellationToken cancellationToken);
+
+    /// <returns>A result that is not <see cref="RevertResult.Applied"/> if the prefix has changed since the preview.</returns>
+    Task<RevertResult> ApplyAsync(CancellationToken cancellationToken);
+}
+
+/// <summary>A revert that the nodes carry out, from their own history.</summary>
+internal sealed class HistoryRevert(IHistoryClient history, byte[] prefix, RevertResult preview) : IRevert
+{
+    /// <inheritdoc/>
+    public RevertResult Preview => preview;
+
+    /// <inheritdoc/>
+    public string ShowsAllLeased => "kvctl diff --keys-only";
+
+    /// <inheritdoc/>
+    public IAsyncEnumerable<EntryDifference> ListAsync(int count, CancellationToken cancellationToken)
+    {
+        DiffOptions options = new()
+        {
+            To = Moment.FromRevision(preview.To),
+            PageSize = preview.Leased > 0 ? ListOptions.MaxPageSize : Math.Min(count, ListOptions.MaxPageSize),
+        };
+        return history.DiffAsync(KeyRange.Prefix(prefix), Moment.FromRevision(preview.Revision), options, cancellationToken)
+            .Where(change => change is { Before: null or { Lease: 0 }, After: null or { Lease: 0 } });
+    }
+
+    /// <inheritdoc/>
+    public Task<RevertResult> ApplyAsync(CancellationToken cancellationToken)
+    {
+        // kvctl opens no session. With a key, a revert that outlasts the node's request timeout can be retried until its result is known.
+        RevertOptions options = new() { UnchangedSince = preview.Revision, IdempotencyKey = $"revert-{Guid.NewGuid():n}" };
+        return history.RevertAsync(prefix, Moment.FromRevision(preview.To), options, cancellationToken);
+    }
+}
