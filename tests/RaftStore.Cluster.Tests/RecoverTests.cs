@@ -29,6 +29,7 @@ public sealed class RecoverTests
 
         string before = Describe(left.DataPath);
         Assert.Equal((0, true), await RunAsync("may be missing", "--data", left.DataPath, "--dry-run"));
+        Assert.Equal((0, true), await RunAsync("run kvctl backup list TARGET first", "--data", left.DataPath, "--dry-run"));
         Assert.Equal((0, true), await RunAsync($", at revision {revision};", "--data", left.DataPath, "--dry-run"));
         Assert.Equal(before, Describe(left.DataPath));
 

@@ -117,8 +117,10 @@ internal static class RecoveryReport
         if (!state.Members.IsSoleVoter(state.Identity.Node))
         {
             output.WriteLine(
-                $"Writes after entry {state.Last.Index} may be missing: the other members may have acknowledged some without this node, and nothing here "
-                + $"can tell.");
+                $"Writes after entry {state.Last.Index} may be missing: the other members may have acknowledged some without this node.");
+            output.WriteLine(
+                $"If the cluster took automatic backups, run kvctl backup list TARGET first. If cluster {state.Identity.Cluster} is restorable beyond "
+                + "the revision of the last entry above, the backups have writes that this directory lacks: use kvctl backup restore instead.");
             output.WriteLine(
                 "If you have another member's directory, run this with --dry-run there too. Recover the one whose last entry has the higher term, or the "
                 + "higher index if the terms are equal.");
