@@ -5,8 +5,9 @@
 #   scripts/integration.sh [SUITE...]
 #
 #   Dashboard     the dashboard in Chromium; SCREENSHOTS=DIR saves its pages
-#   Backups       backups to SeaweedFS and rclone, from conda-forge: restores,
-#                 and targets that hang, die or fill up
+#   Backups       backups to MinIO, SeaweedFS, Garage and rclone, from
+#                 conda-forge: restores, TLS, versioning, Object Lock, web
+#                 identity, and targets that hang, die or fill up
 #   Cells         kvctl mirror under faults and with a million keys, and the
 #                 procedures of docs/cells.md
 #   Costs         searches for requests that cost more than their estimate, for
@@ -21,7 +22,8 @@
 #   Hostile       hostile clients against three nearly full nodes in cgroups of
 #                 512 MiB, for HOSTILE_SECONDS=N (1800); needs root, the native
 #                 build and an idle machine, so it runs only if named
-#   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager
+#   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager;
+#                 objects and users move from etcd and back in snapshot files
 #   Packages      packs the libraries, builds programs from the packages alone,
 #                 also for .NET 8, and runs the sample with Aspire
 #   Pods          nodes in network namespaces: DNS names, IPv4 and IPv6,
@@ -134,10 +136,10 @@ fi
 
 if [[ $* == *Backups* ]]; then
   PATH=$PATH:$tools/s3/bin
-  if ! { has weed && has rclone; }; then
-    has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put SeaweedFS's weed and rclone on the PATH."
-    say "Installing SeaweedFS and rclone …"
-    micromamba create -q -y -p "$tools/s3" -c conda-forge seaweedfs=4.18 rclone=1.73.3
+  if ! { has minio && has weed && has garage && has rclone; }; then
+    has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put minio, SeaweedFS's weed, garage and rclone on the PATH."
+    say "Installing MinIO, SeaweedFS, Garage and rclone …"
+    micromamba create -q -y -p "$tools/s3" -c conda-forge minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0 rclone=1.73.3
   fi
 fi
 

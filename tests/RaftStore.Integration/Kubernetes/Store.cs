@@ -20,6 +20,8 @@ internal sealed class Store(string pki, bool isEtcd) : IDisposable
 
     private string Logs => string.Join("\n\n", _processes.Select(node => string.Join('\n', (node?.Output ?? "").Split('\n').TakeLast(20))));
 
+    private string EtcdMembers => string.Join(',', Nodes.Select(node => $"n{node}=https://{Peer(node)}"));
+
     private string[] Credentials =>
         ["--cacert", $"{pki}/etcd/ca.crt", "--cert", $"{pki}/apiserver-etcd-client.crt", "--key", $"{pki}/apiserver-etcd-client.key"];
 
@@ -39,7 +41,7 @@ internal sealed class Store(string pki, bool isEtcd) : IDisposable
         }
     }
 
-    public void Kill(int node) => _processes[node]!.Kill();
+    public void Kill(int node) => _processes[node]?.Kill();
 
     public Task StopAsync(int node)
     {
@@ -70,6 +72,14 @@ internal sealed class Store(string pki, bool isEtcd) : IDisposable
         Array.ForEach(Nodes, Kill);
         _data.Delete(recursive: true);
         _data.Create();
+        if (isEtcd)
+        {
+            await Task.WhenAll(Nodes.Select(node => Programs.RunAsync("etcdutl", "snapshot", "restore", backup, "--data-dir", $"{_data}/{node}",
+                "--name", $"n{node}", "--initial-advertise-peer-urls", $"https://{Peer(node)}", "--initial-cluster", EtcdMembers)));
+            await StartAsync(Nodes);
+            return;
+        }
+
         await Programs.RunAsync([.. Programs.Kvctl, "snapshot", "restore", backup, "--data", $"{_data}/0", "--name", "n0", "--peer", Peer(0)]);
         await StartAsync(0);
         foreach (int node in Nodes[1..])
@@ -104,7 +114,7 @@ internal sealed class Store(string pki, bool isEtcd) : IDisposable
     [
         "etcd", "--name", $"n{node}", "--data-dir", $"{_data}/{node}", "--listen-client-urls", $"https://127.0.0.1:{_ports[node].Client}",
         "--advertise-client-urls", ClientUrl(node), "--listen-peer-urls", $"https://{Peer(node)}", "--initial-advertise-peer-urls", $"https://{Peer(node)}",
-        "--initial-cluster", string.Join(',', Nodes.Select(other => $"n{other}=https://{Peer(other)}")),
+        "--initial-cluster", EtcdMembers,
         "--listen-metrics-urls", $"http://127.0.0.1:{_ports[node].Probes}", "--log-level", "error", "--snapshot-count", "10000",
         "--cert-file", $"{pki}/etcd/server.crt", "--key-file", $"{pki}/etcd/server.key", "--trusted-ca-file", $"{pki}/etcd/ca.crt", "--client-cert-auth",
         "--peer-cert-file", $"{pki}/etcd/peer.crt", "--peer-key-file", $"{pki}/etcd/peer.key", "--peer-trusted-ca-file", $"{pki}/etcd/ca.crt",
