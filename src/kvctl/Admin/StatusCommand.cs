@@ -1,4 +1,5 @@
 using RaftStore.Contracts;
+using RaftStore.Kvctl.Mirroring;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -28,9 +29,11 @@ internal static class StatusCommand
             return ExitCode.Unavailable;
         }
 
+        using NodeDiagnosticsClient reader = new(session);
+        List<Standby> standbys = (await Standby.ListAsync(view, reader, cancellationToken)).Body ?? [];
         if (session.IsJson)
         {
-            session.Print(Json.Line(ToOutput(view), AdminJson.Default.StatusOutput));
+            session.Print(Json.Line(ToOutput(view, standbys), AdminJson.Default.StatusOutput));
         }
         else
         {
@@ -52,6 +55,7 @@ internal static class StatusCommand
             session.Note($"backups are failing on {string.Join(", ", failing)}: kvctl doctor shows why");
         }
 
+        standbys.ForEach(standby => session.Note($"{standby.Description} To change that, run {standby.PromoteCommand}"));
         if (view.PendingUpgrade is var (state, advice))
         {
             session.Note($"{state} {advice}");
@@ -151,7 +155,7 @@ internal static class StatusCommand
         ];
     }
 
-    private static StatusOutput ToOutput(ClusterView view) => new(
+    private static StatusOutput ToOutput(ClusterView view, List<Standby> standbys) => new(
         view.ClusterId, view.Leader is { Length: > 0 } leader ? leader : null, view.Term, view.CommitIndex,
         view.Cluster?.Zones, view.Cluster?.Zones is null ? null : view.Cluster.ZoneSummary, view.Rows.Select(row => ToOutput(row, view.CommitIndex)),
         OtherClusters: view.ForeignNodes.Count == 0 ? null : Json.Element(json =>
@@ -160,7 +164,8 @@ internal static class StatusCommand
             {
                 json.WriteString(node.Address, node.ClusterId);
             }
-        }));
+        }),
+        Standby: standbys.Count == 0 ? null : standbys.ConvertAll(standby => standby.Status.ToOutput()));
 
     private static MemberStatusOutput ToOutput(MemberRow row, long commitIndex) => new(
         row.Status?.Id ?? row.Member?.Id, row.Name, row.Address, Reachable: row.Status is not null, row.Health, row.Status?.Role ?? row.Member?.Role,

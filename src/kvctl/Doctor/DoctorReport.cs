@@ -20,6 +20,7 @@ internal sealed class DoctorReport(ClusterDiagnostics cluster)
         ("memory", NodeChecks.Memory),
         ("certificates", NodeChecks.Certificates),
         ("backups", ClusterChecks.Backups),
+        ("mirrors", ClusterChecks.Mirrors),
     ];
 
     /// <summary>The findings of all checks; every check has at least one.</summary>

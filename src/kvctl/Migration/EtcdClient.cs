@@ -18,6 +18,9 @@ internal interface IEtcdClient
 
     /// <summary>Starts to watch a range.</summary>
     IRevisionFeed Watch(EtcdKeyRange range, RevisionAssembler assembler);
+
+    /// <summary>Finds out whether the store uses TLS, and whether it requires a client certificate. The store must have responded just before.</summary>
+    Task<Protections> ReadTransportAsync(CancellationToken cancellationToken) => Task.FromResult(Protections.None);
 }
 
 /// <summary>A gRPC client for etcd or RaftStore. The client retries a failed call on the next endpoint, so every call must be idempotent.</summary>
@@ -35,6 +38,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
     /// <summary>The headers that authenticate each call; null until the user has logged in.</summary>
     private Metadata? _headers;
     private int _current;
+    private bool? _requiresCertificate;
     private ulong _clusterId = access.ClusterId;
 
     /// <inheritdoc/>
@@ -77,6 +81,18 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
         return response;
     }
 
+    /// <inheritdoc/>
+    public async Task<Protections> ReadTransportAsync(CancellationToken cancellationToken)
+    {
+        if (endpoints.Any(endpoint => endpoint.Scheme != Uri.UriSchemeHttps))
+        {
+            return Protections.None;
+        }
+
+        _requiresCertificate ??= access.Tls?.ClientCertificateContext is not null && !await RespondsToStrangersAsync(cancellationToken);
+        return _requiresCertificate.Value ? Protections.Tls | Protections.ClientCertificates : Protections.Tls;
+    }
+
     /// <summary>Checks that all responses come from one cluster.</summary>
     /// <exception cref="EtcdException">The response came from a different cluster than expected.</exception>
     public void CheckCluster(ResponseHeader? header)
@@ -104,6 +120,21 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
             using var call = calls.AsyncDuplexStreamingCall(method, host: null, options.WithCancellationToken(cancellationToken));
             return await use(call);
         }, needsLogin: true, cancellationToken);
+
+    private async Task<bool> RespondsToStrangersAsync(CancellationToken cancellationToken)
+    {
+        using EtcdClient stranger = new([endpoints[_current]], access.ToAnonymous(), timeout);
+        try
+        {
+            await stranger.CallAsync(EtcdMethods.AuthStatus, new EmptyRequest(), cancellationToken);
+            return true;
+        }
+        catch (EtcdException e)
+        {
+            // With TLS 1.3, a refused certificate looks like any other broken connection.
+            return e.IsDenied || e.Code == StatusCode.Unimplemented;
+        }
+    }
 
     private async Task<T> RetryAsync<T>(Func<CallInvoker, CallOptions, Task<T>> call, bool needsLogin, CancellationToken cancellationToken)
     {

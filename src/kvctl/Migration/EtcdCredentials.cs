@@ -45,6 +45,15 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
         };
     }
 
+    /// <summary>Credentials that trust the same CAs, but have no user, token or client certificate.</summary>
+    public EtcdCredentials ToAnonymous() => new(
+        new SslClientAuthenticationOptions
+        {
+            CertificateChainPolicy = Tls?.CertificateChainPolicy,
+            RemoteCertificateValidationCallback = Tls?.RemoteCertificateValidationCallback,
+        },
+        User: null);
+
     /// <summary>Creates a channel that connects on first use.</summary>
     public GrpcChannel Connect(Uri endpoint)
     {

@@ -16,31 +16,30 @@ internal static class EtcdImportCommand
     public static async Task<int> RunAsync(Session session, EtcdImportOptions options, CancellationToken cancellationToken)
     {
         EtcdKeyRange range = EtcdKeyRange.OfPrefix(options.Prefix);
-        using EtcdClient source = new(options.Source, EtcdCredentials.Read(session.Io.Environment), session.Timeout);
+        EtcdCredentials credentials = EtcdCredentials.Read(session.Io.Environment);
+        using EtcdClient source = new(options.Source, credentials, session.Timeout);
         using EtcdClient target = new(session.Endpoints, EtcdCredentials.Of(session), session.Timeout);
         LeaseMirror leases = new(source, target, copiesUnused: options.Prefix.Length == 0);
         EtcdImport import = new(session, source, target, range, leases);
+
+        // A role could reach beyond the prefix, into keys that the target holds for others.
+        AccountImport? accounts = options.Prefix.Length == 0 ? new(session, source, target, credentials.User) : null;
         using CancellationTokenSource end = new();
         Task background = Task.CompletedTask;
         try
         {
-            RangeResponse first = await source.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
-            RangeResponse targetFirst = await target.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
-            if (first.Header!.ClusterId == targetFirst.Header!.ClusterId)
-            {
-                throw new UsageException($"{source.Name} and {target.Name} are the same cluster; say with --endpoints where to copy to");
-            }
-
-            await using IRevisionFeed revisions = source.Watch(range, new RevisionAssembler(after: first.Header.Revision));
+            long revision = await CheckStoresAsync(session, source, target, range, cancellationToken);
+            await using IRevisionFeed revisions = source.Watch(range, new RevisionAssembler(after: revision));
             ChangeFeed feed = new(revisions);
             using var copying = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
             Task renewing = KeepAliveAsync(leases, copying, end.Token);
             background = renewing;
             try
             {
-                await import.CopyAsync(feed, first.Header.Revision, options.DeletesOthers, copying.Token);
+                await import.CopyAsync(feed, revision, options.DeletesOthers, copying.Token);
                 if (!options.IsOnce)
                 {
+                    await CopyAccountsAsync(session, accounts, copying.Token);
                     session.Note($"copied {TextFormat.Count(import.Copied, "key")} and {TextFormat.Count(leases.Count, "lease")}; following the changes. "
                         + "Stop the programs that write to etcd, press Ctrl-C here, and start them with the new address");
                     await import.FollowAsync(feed, copying.Token);
@@ -56,12 +55,13 @@ internal static class EtcdImportCommand
                 await renewing;
             }
 
-            session.Note("users and roles are not copied: if etcd has any, create them here too");
             session.Note("comparing both stores; press Ctrl-C again to stop");
             using CancellationTokenSource abort = new();
             using PosixSignalRegistration again = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => abort.Cancel());
+            await CopyAccountsAsync(session, accounts, abort.Token);
             List<ComparedKey> different = await import.CompareAsync(feed, abort.Token);
-            return Report(session, import, leases, feed, different, await EtcdImport.IsWrittenToAsync(feed, abort.Token), options.IsOnce);
+            bool isWrittenTo = await EtcdImport.IsWrittenToAsync(feed, abort.Token);
+            return Report(session, new(import.Copied, leases.Count, feed.Seen, different.Count, isWrittenTo, accounts?.Output), different, options.IsOnce);
         }
         catch (EtcdException e)
         {
@@ -73,6 +73,33 @@ internal static class EtcdImportCommand
             await end.CancelAsync();
             await background.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+    }
+
+    /// <summary>Checks that the stores are two clusters, and warns if the target is less protected.</summary>
+    /// <returns>The source's revision.</returns>
+    private static async Task<long> CheckStoresAsync(
+        Session session, EtcdClient source, EtcdClient target, EtcdKeyRange range, CancellationToken cancellationToken)
+    {
+        RangeResponse first = await source.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
+        RangeResponse targetFirst = await target.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
+        if (first.Header!.ClusterId == targetFirst.Header!.ClusterId)
+        {
+            throw new UsageException($"{source.Name} and {target.Name} are the same cluster; say with --endpoints where to copy to");
+        }
+
+        Protections protections = await ProtectionCheck.ReadAsync(source, cancellationToken);
+        (await ProtectionCheck.WarningsAsync(protections, target, cancellationToken)).ForEach(session.Note);
+        return first.Header.Revision;
+    }
+
+    private static Task CopyAccountsAsync(Session session, AccountImport? accounts, CancellationToken cancellationToken)
+    {
+        if (accounts is null)
+        {
+            session.Note("with --prefix, users and roles are not copied: if etcd has any, create them here too");
+        }
+
+        return accounts?.CopyAsync(cancellationToken) ?? Task.CompletedTask;
     }
 
     /// <summary>Renews the leases. If a lease cannot be renewed, the import stops copying.</summary>
@@ -89,8 +116,7 @@ internal static class EtcdImportCommand
         }
     }
 
-    private static int Report(
-        Session session, EtcdImport import, LeaseMirror leases, ChangeFeed feed, List<ComparedKey> different, bool isWrittenTo, bool isOnce)
+    private static int Report(Session session, EtcdImportOutput result, List<ComparedKey> different, bool isOnce)
     {
         foreach (ComparedKey pair in different.Take(DifferencesShown))
         {
@@ -99,17 +125,18 @@ internal static class EtcdImportCommand
             session.Note($"'{TerminalEscaper.Line(pair.Key.Span)}': {how}");
         }
 
-        if (isWrittenTo)
+        if (result.StillWritten)
         {
             session.Note("something still writes to etcd, and its latest changes are not copied. Stop it, and run the same command again");
         }
 
         session.Print(session.IsJson
-            ? Json.Line(new(import.Copied, leases.Count, feed.Seen, different.Count, isWrittenTo), MigrationJson.Default.EtcdImportOutput)
-            : $"{TextFormat.Count(import.Copied, "key")} copied, {TextFormat.Count(feed.Seen, "change")} followed, {TextFormat.Count(leases.Count, "lease")}; "
+            ? Json.Line(result, MigrationJson.Default.EtcdImportOutput)
+            : $"{TextFormat.Count(result.Keys, "key")} copied, {TextFormat.Count(result.Changes, "change")} followed, "
+                + $"{TextFormat.Count(result.Leases, "lease")}; "
                 + (different.Count == 0
                     ? "both stores are equal\n" : $"{TextFormat.Count(different.Count, "key")} differ. Does something still write to one of them?\n"));
-        return different.Count == 0 && (isOnce || !isWrittenTo) ? ExitCode.Ok : ExitCode.CheckFailed;
+        return different.Count == 0 && (isOnce || !result.StillWritten) ? ExitCode.Ok : ExitCode.CheckFailed;
     }
 }
 

@@ -27,8 +27,8 @@ internal static class ImportCommand
         var prune = new Option<bool>("--prune") { Description = "Delete the keys under --prefix that the file does not have. Keys with a lease stay." };
         var etcd = new Option<string?>("--from-etcd")
         {
-            Description = "Instead of a file, copy a running etcd with its leases, and follow its changes until you press Ctrl-C. Uses ETCDCTL_CACERT, "
-                + "ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_USER.",
+            Description = "Instead of a file, copy a running etcd with its leases, users and roles, and follow its changes until you press Ctrl-C. Uses "
+                + "ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_USER.",
             HelpName = "URL,…",
         };
         var once = new Option<bool>("--once") { Description = "Copy etcd and stop, instead of following it." };

@@ -14,7 +14,12 @@ internal sealed record ImportOutput(long Imported, long Deleted, long? Unchanged
 /// <summary>A side is null if the key does not exist there, as in <c>kvctl diff</c>.</summary>
 internal sealed record ImportChangeOutput(PairOutput? Before, PairOutput? After);
 
-internal sealed record EtcdImportOutput(long Keys, long Leases, long Changes, long Different, bool StillWritten);
+internal sealed record EtcdImportOutput(long Keys, long Leases, long Changes, long Different, bool StillWritten, AccountImportOutput? Accounts);
+
+/// <param name="Users">How many users were created.</param>
+/// <param name="PasswordsToSet">The new users whose passwords etcd did not reveal.</param>
+/// <param name="Problems">What was left out, and why.</param>
+internal sealed record AccountImportOutput(int Users, int Roles, IReadOnlyList<string> PasswordsToSet, IReadOnlyList<string> Problems);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(ImportOutput))]

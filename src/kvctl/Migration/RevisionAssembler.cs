@@ -6,7 +6,8 @@ namespace RaftStore.Kvctl.Migration;
 /// <param name="Events">The changes, in order. One revision may change the same key more than once.</param>
 /// <param name="Bytes">The size of the events; see <see cref="SizeOf"/>.</param>
 /// <param name="IsIncomplete">True if some changes at or before this revision were not delivered. If a revision exceeds the size limit, its batch is incomplete
-/// and holds only the first event. An incomplete batch without events means that the watch has ended, because the requested changes were compacted.</param>
+/// and holds only one event: that of the lowest key. The deletion of a key that is known to have had a lease is chosen only if all events are such deletions.
+/// An incomplete batch without events means that the watch has ended, because the requested changes were compacted.</param>
 internal sealed record RevisionEventBatch(long Number, List<Event> Events, long Bytes = 0, bool IsIncomplete = false)
 {
     /// <summary>The maximum number of bytes that a log entry or a result needs per operation, excluding the key and value.</summary>
@@ -24,17 +25,21 @@ internal sealed record RevisionEventBatch(long Number, List<Event> Events, long 
 internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValue, Func<ReadOnlyMemory<byte>, bool>? skips = null)
 {
     private List<Event> _events = [];
+    private Event? _sample;
     private long _number;
     private long _bytes;
 
     /// <summary>The last revision that was returned.</summary>
     public long Revision { get; private set; } = after;
 
+    /// <summary>True if the events must include the versions that they replace.</summary>
+    public bool WantsPrevious { get; init; }
+
     /// <summary>Discards the events of a partly received revision.</summary>
     /// <returns>The revision at which a new watch must start.</returns>
     public long Restart()
     {
-        (_events, _number, _bytes) = ([], 0, 0);
+        (_events, _sample, _number, _bytes) = ([], null, 0, 0);
         return Revision + 1;
     }
 
@@ -67,7 +72,13 @@ internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValu
                 _number = change.Kv.ModRevision;
             }
 
-            if (skips?.Invoke(change.Kv.Key) != true && ((_bytes += RevisionEventBatch.SizeOf(change.Kv)) <= maxBytes || _events.Count == 0))
+            if (skips?.Invoke(change.Kv.Key) == true)
+            {
+                continue;
+            }
+
+            _sample = _sample is null || IsBetterSample(change, _sample) ? change : _sample;
+            if ((_bytes += RevisionEventBatch.SizeOf(change.Kv)) <= maxBytes)
             {
                 _events.Add(change);
             }
@@ -81,13 +92,19 @@ internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValu
         return complete;
     }
 
+    private static bool IsBetterSample(Event change, Event sample) =>
+        MayBeExpiry(change) == MayBeExpiry(sample) ? change.Kv!.Key.Span.SequenceCompareTo(sample.Kv!.Key.Span) < 0 : MayBeExpiry(sample);
+
+    private static bool MayBeExpiry(Event change) => change is { Type: EventType.Delete, PrevKv.Lease: not 0 };
+
     private void End(List<RevisionEventBatch> complete)
     {
         if (_number != 0)
         {
             complete.Add(_bytes <= maxBytes
                 ? new RevisionEventBatch(_number, _events, _bytes)
-                : new RevisionEventBatch(_number, [_events[0]], RevisionEventBatch.SizeOf(_events[0].Kv!), IsIncomplete: true));
+                : new RevisionEventBatch(
+                    _number, [_sample!], RevisionEventBatch.SizeOf(_sample!.Kv!) + (_sample.PrevKv?.Value.Length ?? 0), IsIncomplete: true));
             Revision = _number;
             Restart();
         }

@@ -123,7 +123,7 @@ internal sealed class RevisionFeed : IRevisionFeed
         try
         {
             WatchCreateRequest create = new() { Key = _range.Key, RangeEnd = _range.End, StartRevision = _assembler.Restart(), Fragment = true };
-            await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, broken.Token);
+            await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create with { PrevKv = _assembler.WantsPrevious } }, broken.Token);
             while (await call.ResponseStream.MoveNext(broken.Token))
             {
                 if (!await AcceptAsync(call.ResponseStream.Current))

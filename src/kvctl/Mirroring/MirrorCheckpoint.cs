@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using RaftStore.Kvctl.Migration;
 
 namespace RaftStore.Kvctl.Mirroring;
 
@@ -25,7 +26,9 @@ internal enum MirrorState
 /// <remarks>Times are Unix milliseconds on the mirror's machine. The timestamps are used only to measure the lag.</remarks>
 internal sealed record MirrorCheckpoint
 {
-    private const int CurrentFormat = 1;
+    /// <summary>Format 1 has fewer fields, and only shared placeholder leases. Its readers must refuse format 2, because they would promote a copy without
+    /// starting its leases. The format changes when a mirror takes the checkpoint over.</summary>
+    public const int CurrentFormat = 2;
 
     /// <summary>The checkpoint of a prefix that was never mirrored.</summary>
     public static MirrorCheckpoint None { get; } = new() { Format = CurrentFormat, Ttls = [] };
@@ -39,6 +42,9 @@ internal sealed record MirrorCheckpoint
 
     /// <summary>The source's cluster id, in hexadecimal.</summary>
     public string? Source { get; init; }
+
+    /// <summary>The id of the cluster that the last mirror wrote to, in hexadecimal. It differs in a cluster that was restored from a backup.</summary>
+    public string? Destination { get; init; }
 
     /// <summary>The source revision up to which changes have been mirrored.</summary>
     public long Revision { get; init; }
@@ -64,8 +70,11 @@ internal sealed record MirrorCheckpoint
 
     public long ProbedAtMs { get; init; }
 
-    /// <summary>The rounded TTLs of the source's leases, in seconds. The destination has one non-expiring placeholder lease for each distinct TTL; see
-    /// <see cref="MirroredLeases"/>.</summary>
+    /// <summary>What protects the source. A promotion can thus warn about a less protected copy even after the source is lost.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public Protections SourceProtections { get; init; }
+
+    /// <summary>The TTLs that have a shared placeholder lease, in seconds; see <see cref="PlaceholderFormat"/>.</summary>
     public required long[] Ttls { get; init; }
 
     /// <summary>The destination's revision at which this checkpoint was written; 0 for <see cref="None"/>.</summary>
@@ -80,7 +89,7 @@ internal sealed record MirrorCheckpoint
     {
         try
         {
-            return JsonSerializer.Deserialize(json, MirrorCheckpointJson.Default.MirrorCheckpoint) is { Format: CurrentFormat, Ttls: not null } read
+            return JsonSerializer.Deserialize(json, MirrorCheckpointJson.Default.MirrorCheckpoint) is { Format: 1 or CurrentFormat, Ttls: not null } read
                 ? read : null;
         }
         catch (JsonException)

@@ -138,6 +138,7 @@ internal sealed class MirrorCommand
 
             MirrorStatus status = new(destination.Prefix, checkpoint, NowMs);
             Print(session, status);
+            (await ProtectionCheck.WarningsAsync(checkpoint.SourceProtections, destination.Store, cancellationToken)).ForEach(session.Note);
             bool isOk = limit is null ? !status.HasDiverged : status.IsConsistent && status.LagSeconds <= limit.Value.TotalSeconds;
             return isOk ? ExitCode.Ok : ExitCode.CheckFailed;
         });
@@ -191,16 +192,19 @@ internal sealed class MirrorCommand
 
             if (checkpoint.State != MirrorState.Promoted)
             {
+                Protections protections = source is null ? checkpoint.SourceProtections : await ProtectionCheck.ReadAsync(source.Store, cancellationToken);
+                (await ProtectionCheck.WarningsAsync(protections, destination.Store, cancellationToken)).ForEach(session.Note);
                 bool isIncomplete = checkpoint.State is MirrorState.Reset or MirrorState.Copying;
-                checkpoint = await MirrorCutover.FenceAsync(destination, session.Parsed.GetValue(force), cancellationToken);
-                session.Note("the mirror is fenced. If a later step fails, keep the writers stopped and run this command again");
-                if (source is null)
+                checkpoint = await MirrorCutover.PromoteAsync(destination, session.Parsed.GetValue(force), fenced =>
                 {
-                    session.Note(isIncomplete ? "the copy was incomplete, so any key may be missing or outdated"
-                        : Invariant($"the source's writes after {DateTimeOffset.FromUnixTimeMilliseconds(checkpoint.SyncedAtMs):u} may be missing"));
-                }
+                    if (source is null)
+                    {
+                        session.Note(isIncomplete ? "the copy was incomplete, so any key may be missing or outdated"
+                            : Invariant($"the source's writes after {DateTimeOffset.FromUnixTimeMilliseconds(fenced.SyncedAtMs):u} may be missing"));
+                    }
 
-                checkpoint = await FinishPromotionAsync(session, destination, checkpoint, session.Parsed.GetValue(keep), cancellationToken);
+                    return session.Parsed.GetValue(keep) ? Task.CompletedTask : RaiseRevisionAsync(session, fenced, cancellationToken);
+                }, session.Note, cancellationToken);
             }
 
             Print(session, new MirrorStatus(destination.Prefix, checkpoint, NowMs));
@@ -208,21 +212,13 @@ internal sealed class MirrorCommand
         });
     }
 
-    private static async Task<MirrorCheckpoint> FinishPromotionAsync(
-        Session session, MirrorDestination destination, MirrorCheckpoint fenced, bool keepsRevision, CancellationToken cancellationToken)
+    private static async Task RaiseRevisionAsync(Session session, MirrorCheckpoint fenced, CancellationToken cancellationToken)
     {
+        long last = Math.Max(fenced.Revision, fenced.SourceRevision);
         try
         {
-            if (!keepsRevision)
-            {
-                long revision = await session.Client.Maintenance.BumpRevisionAsync(Math.Max(fenced.Revision, fenced.SourceRevision), cancellationToken);
-                session.Note($"revisions continue from {revision}, and all earlier ones are compacted");
-            }
-
-            if (await new MirroredLeases(destination, fenced.Ttls).StartAsync(cancellationToken) is > 0 and var leased)
-            {
-                session.Note($"{TextFormat.Count(leased, "key")} had a lease. Each expires after its time to live, unless a client writes it again");
-            }
+            long revision = await session.Client.Maintenance.BumpRevisionAsync(last, cancellationToken);
+            session.Note($"revisions continue from {revision}, and all earlier ones are compacted");
         }
         catch (Client.RaftStoreException refused) when (refused.IsDenied)
         {
@@ -230,16 +226,12 @@ internal sealed class MirrorCommand
                 "the mirror is fenced, but raising the revision needs the permission 'settings'. Run the command again with it, or add --keep-revision",
                 ExitCode.Denied);
         }
-        catch (EtcdException e) when (e.Code == StatusCode.ResourceExhausted)
+        catch (Client.RaftStoreException refused) when (refused.Status == 404)
         {
-            throw new MirrorException($"the mirror is fenced, but keys with a lease do not expire yet, because their new lease was refused: {e.Message}. "
-                + "If the destination is full, raise its quota or delete some keys. Then run kvctl mirror promote without a source");
+            session.Note($"warning: the destination cannot raise its revision above the source's {last}, as a running etcd cannot. Its revisions and fencing "
+                + "tokens may repeat the source's. Restart every program that remembers one, or save the copy and restore it with "
+                + "etcdutl snapshot restore --bump-revision N --mark-compacted");
         }
-
-        return await destination.UpdateAsync(
-            (current, _) => current.IsPromoted
-                ? current with { State = MirrorState.Promoted, Ttls = [] } : throw new MirrorException("the checkpoint was reset during the promotion"),
-            cancellationToken);
     }
 
     private Command CreateReset() => Handle(
@@ -247,8 +239,7 @@ internal sealed class MirrorCommand
             + "source lacks. Use it for a destination that has keys already, has diverged, or was promoted. It stops a running mirror."),
         async (session, _, destination, cancellationToken) =>
         {
-            MirrorCheckpoint reset = await destination.UpdateAsync(
-                (current, _) => MirrorCheckpoint.None with { ModRevision = current.ModRevision, Ttls = current.Ttls }, cancellationToken);
+            MirrorCheckpoint reset = await MirrorCutover.ResetAsync(destination, cancellationToken);
             if (await FirstKeyAsync(destination, cancellationToken) is { } item)
             {
                 session.Note($"the next mirror replaces or deletes all keys with this prefix in {destination.Store.Name}, such as "

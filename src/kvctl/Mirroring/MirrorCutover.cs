@@ -14,6 +14,7 @@ internal sealed record MirrorComparison(long Revision, long Keys, long Different
 internal static class MirrorCutover
 {
     private const int MaxExamples = 10;
+    private const int KeysPerProgress = 10_000;
 
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(100);
 
@@ -129,6 +130,52 @@ internal static class MirrorCutover
 
         return result;
     }
+
+    /// <summary>Fences the mirrors, starts the leases, and marks the copy as promoted. After a failure, call it again.</summary>
+    /// <param name="acceptsIncomplete">True to promote even if the destination is not a complete copy yet.</param>
+    /// <param name="afterFence">Runs once no mirror can write, and before any key can expire.</param>
+    /// <param name="note">Receives messages for the operator.</param>
+    /// <exception cref="MirrorException">The copy is incomplete, the destination is full, or somebody has reset the checkpoint.</exception>
+    public static async Task<MirrorCheckpoint> PromoteAsync(
+        MirrorDestination destination, bool acceptsIncomplete, Func<MirrorCheckpoint, Task> afterFence, Action<string> note,
+        CancellationToken cancellationToken)
+    {
+        MirrorCheckpoint fenced = await FenceAsync(destination, acceptsIncomplete, cancellationToken);
+        note("the mirror is fenced. If a later step fails, keep the writers stopped and run this command again");
+        await afterFence(fenced);
+        long shown = 0;
+        try
+        {
+            if (await new LeasePromotion(destination, fenced).RunAsync(ShowProgress, cancellationToken) is > 0 and var leased)
+            {
+                note($"{TextFormat.Count(leased, "key")} had a lease. Each expires after its time to live, unless a client writes it again");
+            }
+        }
+        catch (EtcdException e) when (e.Code == StatusCode.ResourceExhausted)
+        {
+            throw new MirrorException($"the mirror is fenced, but keys with a lease do not expire yet, because their new lease was refused: {e.Message}. "
+                + "If the destination is full, raise its quota or delete some keys. Then run kvctl mirror promote without a source");
+        }
+
+        return await destination.UpdateAsync(
+            (current, _) => current.IsPromoted
+                ? current with { State = MirrorState.Promoted, Ttls = [] } : throw new MirrorException("the checkpoint was reset during the promotion"),
+            cancellationToken);
+
+        void ShowProgress(long moved)
+        {
+            if (moved - shown >= KeysPerProgress)
+            {
+                shown = moved;
+                note($"started the leases of {TextFormat.Count(moved, "key")}");
+            }
+        }
+    }
+
+    /// <summary>Lets the next mirror replace the destination's keys, from any source. A running mirror stops.</summary>
+    public static Task<MirrorCheckpoint> ResetAsync(MirrorDestination destination, CancellationToken cancellationToken) => destination.UpdateAsync(
+        (current, _) => MirrorCheckpoint.None with { ModRevision = current.ModRevision, Ttls = current.Ttls, SourceProtections = current.SourceProtections },
+        cancellationToken);
 
     /// <summary>Stops every mirror from writing, including one that is paused or cut off. Stopping the mirrors works even if the destination has reached its
     /// quota, because the updated checkpoint is smaller than the old one.</summary>

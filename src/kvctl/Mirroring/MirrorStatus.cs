@@ -71,10 +71,11 @@ internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, 
     }
 
     /// <summary>Formats the status as a JSON object on one line, without a line break.</summary>
-    public string ToJson() => Json.Serialize(
-        new(Encoding.UTF8.GetString(Prefix), State, IsConsistent, Checkpoint.Source, Checkpoint.Revision, LagRevisions, LagSeconds,
-            Checkpoint.KeysLeft, Checkpoint.ForeignWrite),
-        MirrorJson.Default.MirrorStatusOutput);
+    public string ToJson() => Json.Serialize(ToOutput(), MirrorJson.Default.MirrorStatusOutput);
+
+    public MirrorStatusOutput ToOutput() => new(
+        Encoding.UTF8.GetString(Prefix), State, IsConsistent, Checkpoint.Source, Checkpoint.Revision, LagRevisions, LagSeconds, Checkpoint.KeysLeft,
+        Checkpoint.ForeignWrite);
 
     /// <summary>Prometheus' text format. Unknown values are left out.</summary>
     public string ToMetrics()

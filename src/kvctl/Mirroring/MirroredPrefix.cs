@@ -23,9 +23,11 @@ internal abstract class MirroredPrefix(IEtcdClient store, byte[] prefix)
         KeyPager.ListAsync(store, request, cancellationToken).Where(item => !MirrorKeys.Contains(item.Key.Span));
 
     /// <summary>Watches the prefix.</summary>
-    /// <param name="maxBytes">The maximum total size of one revision's changes. If a revision is too large, the watch delivers only that revision's first
-    /// change.</param>
-    public IRevisionFeed Watch(long after, long maxBytes) => store.Watch(Range, new RevisionAssembler(after, maxBytes, key => MirrorKeys.Contains(key.Span)));
+    /// <param name="maxBytes">The maximum total size of one revision's changes. If a revision is too large, the watch delivers only one of its
+    /// changes.</param>
+    /// <param name="wantsPrevious">True if each change must include the version that it replaces.</param>
+    public IRevisionFeed Watch(long after, long maxBytes, bool wantsPrevious = false) =>
+        store.Watch(Range, new RevisionAssembler(after, maxBytes, key => MirrorKeys.Contains(key.Span)) { WantsPrevious = wantsPrevious });
 }
 
 /// <summary>The mirrored prefix in the source cluster, which the mirror only reads.</summary>
@@ -86,12 +88,26 @@ internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : Mirr
             : throw new EtcdException("the checkpoint has changed since it was read", StatusCode.Aborted);
     }
 
+    /// <summary>Lists the leases that the keys of the prefix are attached to, and counts all its keys.</summary>
+    public async Task<(HashSet<long> Leases, long Keys)> ListLeasesInUseAsync(CancellationToken cancellationToken)
+    {
+        (HashSet<long> leases, long keys) = ([], 0);
+        await foreach (KeyValue item in ListAsync(Range.ToRequest(keysOnly: true), cancellationToken))
+        {
+            leases.Add(item.Lease);
+            keys++;
+        }
+
+        leases.Remove(0);
+        return (leases, keys);
+    }
+
     /// <summary>Deletes the keys, the checkpoint and the placeholder leases. The caller must first stop all mirrors from writing.</summary>
     public async Task DeleteAsync(CancellationToken cancellationToken)
     {
-        long[] ttls = (await ReadAsync(revision: 0, cancellationToken)).Checkpoint.Ttls;
+        MirrorCheckpoint fenced = (await ReadAsync(revision: 0, cancellationToken)).Checkpoint;
         await Store.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Range.Key, RangeEnd = Range.End }, cancellationToken);
-        await new MirroredLeases(this, ttls).StartAsync(cancellationToken);
+        await new LeasePromotion(this, fenced).RunAsync(_ => { }, cancellationToken);
         await Store.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = _key }, cancellationToken);
     }
 

@@ -44,6 +44,9 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
     /// dropped, so the reported lag may be too high but never too low.</summary>
     private const int MaxProbes = 3600;
 
+    /// <summary>How often to compare the protection of both clusters. An operator may turn authentication on or off at any time.</summary>
+    private const long ProtectionPeriodMs = 60_000;
+
     private static readonly TimeSpan IdleWait = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The pause after an error. While the mirror pauses, another command has time to update the checkpoint
@@ -56,13 +59,20 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
     /// <summary>The destination revisions that this process wrote and that <see cref="AuditAsync"/> has not checked yet.</summary>
     private readonly Queue<long> _written = [];
 
-    private MirroredLeases _leases = new(destination, []);
+    private readonly MirroredLeases _leases = new(source, destination);
+
     private IRevisionFeed? _changes;
     private IRevisionFeed? _audit;
     private Task<SourceRevisionSample>? _probing;
     private volatile SourceRevisionSample _probe = new(0, 0);
     private volatile MirrorCheckpoint _checkpoint = MirrorCheckpoint.None;
     private bool _isOwner;
+
+    /// <summary>True if the audit's changes include the previous versions. They double its traffic, so they are requested only when needed.</summary>
+    private bool _auditsPrevious;
+    private Protections _sourceProtections;
+    private long _protectionCheckedAtMs;
+    private List<string> _warnings = [];
 
     /// <summary>The last source revision processed. The stored checkpoint may have an older revision, because revisions that change no copied key need not be
     /// written.</summary>
@@ -188,14 +198,19 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         }
 
         Record(new SourceRevisionSample(there.Revision, startMs));
+        if (!_isOwner)
+        {
+            await CheckProtectionAsync(cancellationToken);
+        }
+
         if (stored.Owner != options.Owner)
         {
             _checkpoint = await destination.UpdateAsync(Claim, cancellationToken);
         }
 
         (_isOwner, _revision, _auditedRevision) = (true, _checkpoint.Revision, _checkpoint.AuditedRevision);
-        _leases = new MirroredLeases(destination, _checkpoint.Ttls);
-        _audit = destination.Watch(after: _auditedRevision, maxBytes: 0);
+        _leases.Load(_checkpoint);
+        (_audit, _auditsPrevious) = (destination.Watch(after: _auditedRevision, maxBytes: 0), false);
         _changes = source.Watch(after: _revision, options.MaxTransactionBytes);
         _changes.Expect(there.Revision);
 
@@ -203,9 +218,15 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         {
             CheckOwnership(current);
             CheckSource(current, there with { Revision = long.MaxValue }, here);
-            return current.State != MirrorState.Reset ? current with { Owner = options.Owner } : StartCopy(current) with
+            current = current with
             {
+                Format = MirrorCheckpoint.CurrentFormat,
                 Owner = options.Owner,
+                Destination = $"{here.ClusterId:x16}",
+                SourceProtections = _sourceProtections,
+            };
+            return current.State != MirrorState.Reset ? current : StartCopy(current) with
+            {
                 Source = $"{there.ClusterId:x16}",
                 Revision = there.Revision,
                 SyncedAtMs = startMs,
@@ -246,6 +267,39 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         MirrorStatus.CheckSource(stored, there);
     }
 
+    /// <summary>Warns if the copy is less protected than the source, and again if that changes.</summary>
+    private async Task CheckProtectionAsync(CancellationToken cancellationToken)
+    {
+        _protectionCheckedAtMs = NowMs;
+        _sourceProtections = await ProtectionCheck.ReadAsync(source.Store, cancellationToken);
+        List<string> warnings = await ProtectionCheck.WarningsAsync(_sourceProtections, destination.Store, cancellationToken);
+        foreach (string warning in warnings.Except(_warnings))
+        {
+            options.Note($"{warning}. A mirror copies only keys, not users, roles or settings");
+        }
+
+        _warnings = warnings;
+    }
+
+    /// <summary>Does the periodic work that can wait if a cluster fails. The changes that have arrived must be applied even if the source is lost.</summary>
+    private async Task MaintainAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (Math.Abs(NowMs - _protectionCheckedAtMs) >= ProtectionPeriodMs)
+            {
+                await CheckProtectionAsync(cancellationToken);
+            }
+
+            // An unchanged checkpoint fits even into a destination that the placeholders have filled.
+            await _leases.SweepAsync(NowMs, () => WriteAsync(_checkpoint, [], cancellationToken), cancellationToken);
+        }
+        catch (EtcdException e) when (IsTransient(e) && e.Code != StatusCode.Aborted)
+        {
+            // The next probe or write reports a failure that lasts.
+        }
+    }
+
     private async Task<bool> AdvanceAsync(IRevisionFeed changes, CancellationToken cancellationToken)
     {
         await ProbeAsync(changes, cancellationToken);
@@ -257,6 +311,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             return true;
         }
 
+        await MaintainAsync(cancellationToken);
         if (changes.Peek() is { IsIncomplete: true } gap)
         {
             string reason = gap.Events.Count > 0 ? $"revision {gap.Number} is too large" : $"the source cannot replay the changes after revision {_revision}";
@@ -327,7 +382,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
 
     private async Task ApplyAsync(IReadOnlyCollection<Event> batch, long revision, CancellationToken cancellationToken)
     {
-        Dictionary<long, long> leases = await _leases.MapAsync(source.Store, batch.Select(change => change.Kv!), cancellationToken);
+        Dictionary<long, long> leases = await _leases.MapAsync(batch.Select(change => change.Kv!), cancellationToken);
         List<RequestOp> operations = [.. batch.Select(change => change.Type == EventType.Delete
             ? new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = change.Kv!.Key } }
             : KeyDiff.Put(change.Kv!, leases[change.Kv!.Lease]))];
@@ -442,7 +497,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
     {
         await foreach (List<KeyValue> page in pages.WithCancellation(cancellationToken))
         {
-            Dictionary<long, long> leases = await _leases.MapAsync(source.Store, page, cancellationToken);
+            Dictionary<long, long> leases = await _leases.MapAsync(page, cancellationToken);
             foreach (KeyValue item in page.Where(item => !MirrorKeys.Contains(item.Key.Span)))
             {
                 yield return item.Lease == 0 ? item : item with { Lease = leases[item.Lease] };
@@ -480,16 +535,22 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             SourceRevision = latest.Revision,
             ProbedAtMs = latest.AtMs,
             AuditedRevision = _auditedRevision,
-            Ttls = _leases.Ttls,
+            SourceProtections = _sourceProtections,
+            Ttls = _leases.SharedTtls,
         };
-        _checkpoint = await destination.CommitAsync(next, changes, cancellationToken);
+        await WriteAsync(next, changes, cancellationToken);
         _revision = next.Revision;
-        _written.Enqueue(_checkpoint.ModRevision);
-        _audit!.Expect(_checkpoint.ModRevision);
         while (_probes.TryPeek(out SourceRevisionSample? probe) && probe.Revision <= _revision)
         {
             _probes.Dequeue();
         }
+    }
+
+    private async Task WriteAsync(MirrorCheckpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
+    {
+        _checkpoint = await destination.CommitAsync(next, changes, cancellationToken);
+        _written.Enqueue(_checkpoint.ModRevision);
+        _audit!.Expect(_checkpoint.ModRevision);
     }
 
     /// <summary>Reads the source's revision in the background, so that a slow read never delays the mirroring.</summary>
@@ -542,10 +603,21 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
 
             try
             {
-                if (next.Events is [var first, ..] && !isOwn
-                    && (await destination.ReadAsync(next.Number, cancellationToken)).Checkpoint.ModRevision != next.Number)
+                if (next.Events is [var change, ..] && !isOwn
+                    && (await destination.ReadAsync(next.Number, cancellationToken)).Checkpoint is var then && then.ModRevision != next.Number)
                 {
-                    throw await StopAtAsync(first.Kv!, cancellationToken);
+                    // After a reset, keys that are not copied yet still have the destination's own leases, which may end. The copy overwrites or deletes
+                    // every such key anyway. It skips a key without a lease if the values are equal, so it could miss the deletion of that key.
+                    bool mayBeExpiry = change.Type == EventType.Delete && IsUncopied(then, change.Kv!.Key.Span);
+                    if (mayBeExpiry && change.PrevKv is null)
+                    {
+                        return await TryAuditPreviousAsync();
+                    }
+
+                    if (!mayBeExpiry || change.PrevKv!.Lease == 0 || _leases.HasGranted(change.PrevKv.Lease))
+                    {
+                        throw await StopAtAsync(change.Kv!, cancellationToken);
+                    }
                 }
             }
             catch (EtcdException e) when (e.Code == StatusCode.OutOfRange)
@@ -561,6 +633,24 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             _auditedRevision = next.Number;
         }
 
+        return true;
+    }
+
+    private static bool IsUncopied(MirrorCheckpoint checkpoint, ReadOnlySpan<byte> key) =>
+        checkpoint.State == MirrorState.Reset || (checkpoint.Cursor is { } cursor && key.SequenceCompareTo(cursor) >= 0);
+
+    /// <summary>Restarts the audit's watch with previous versions.</summary>
+    /// <returns>False if the watch has asked for them already, so the destination must have compacted one.</returns>
+    private async Task<bool> TryAuditPreviousAsync()
+    {
+        if (_auditsPrevious)
+        {
+            return false;
+        }
+
+        await _audit!.DisposeAsync();
+        (_audit, _auditsPrevious) = (destination.Watch(after: _auditedRevision, maxBytes: 0, wantsPrevious: true), true);
+        _audit.Expect(_checkpoint.ModRevision);
         return true;
     }
 

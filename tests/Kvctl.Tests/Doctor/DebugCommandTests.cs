@@ -18,6 +18,7 @@ public sealed class DebugCommandTests : IDisposable
     {
         _cluster.UnknownFields = ",\"hottestKey\":\"PLANTED\"";
         _cluster.Quota = _cluster.Quota with { MaxKeys = 1, Prefix = "PLANTED" };
+        _cluster.Checkpoints = FakeCluster.CheckpointOf("PLANTED", "Following", more: ",\"foreignWrite\":\"PLANTED\"");
         _cluster.Backups = _ => FakeCluster.BackupsOf(TimeSpan.Zero, ",\"lastError\":\"PUT /b?X-Amz-Signature=PLANTED\"", "s3://id:PLANTED@bucket");
 
         Shell.Ran ran = await _cluster.RunAsync("debug", "bundle", _path);

@@ -125,6 +125,10 @@ internal sealed class ModelStore(ulong clusterId, Random random) : IEtcdClient
             case LeaseGrantRequest grant:
                 long id = grant.Id != 0 ? grant.Id : random.NextInt64(1, 1L << 40);
                 return Leases.TryAdd(id, grant.Ttl) ? new LeaseGrantResponse { Id = id } : throw new EtcdException("exists", StatusCode.FailedPrecondition);
+            case LeaseLeasesRequest:
+                throw new EtcdException("permission denied", StatusCode.PermissionDenied);
+            case EmptyRequest:
+                return new AuthStatusResponse();
             case LeaseRevokeRequest revoke:
                 Revoke(revoke.Id);
                 return new LeaseRevokeResponse();

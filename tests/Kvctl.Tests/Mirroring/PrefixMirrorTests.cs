@@ -51,7 +51,7 @@ public sealed class PrefixMirrorTests
         Assert.Equal("diverged", new MirrorStatus([], (await world.Destination.ReadAsync(revision: 0, default)).Checkpoint, NowMs: 0).State);
         Assert.Contains("kvctl mirror reset", await StopOfAsync(world.Start()), StringComparison.Ordinal);
 
-        await world.Destination.UpdateAsync((current, _) => MirrorCheckpoint.None with { ModRevision = current.ModRevision }, default);
+        await MirrorCutover.ResetAsync(world.Destination, default);
         await world.ConvergeAsync();
     }
 
@@ -288,7 +288,7 @@ public sealed class PrefixMirrorTests
             Assert.Contains("promoted", await StopOfAsync(zombie), StringComparison.Ordinal);
             Assert.Contains("promoted", await StopOfAsync(Start()), StringComparison.Ordinal);
 
-            Cover("lease started", await new MirroredLeases(Destination, fenced.Ttls).StartAsync(default) > 0);
+            Cover("lease started", await new LeasePromotion(Destination, fenced).RunAsync(_ => { }, default) > 0);
             foreach ((string key, KeyValue copy) in To.At(To.Revision).Where(item => item.Value.Lease != 0))
             {
                 long ttl = From.Leases[From.At(fenced.Revision)[key].Lease];

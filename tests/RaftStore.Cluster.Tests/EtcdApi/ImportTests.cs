@@ -47,6 +47,49 @@ public sealed class ImportTests(SharedCluster shared)
     }
 
     [Fact]
+    public async Task Import_UsersAndRoles_AreAddedWithoutWideningOrOverwriting()
+    {
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
+        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Nodes[0].ClientAddress));
+        Permission folder = new() { Key = Bytes("app/"), RangeEnd = Bytes("app0") }, single = new() { Key = Bytes("k"), PermType = PermissionType.Write };
+        await AddRoleAsync(source, "new", folder, single);
+        await Task.WhenAll(AddRoleAsync(source, "same", folder), AddRoleAsync(source, "wider", single), AddRoleAsync(source, "admin"));
+        await Task.WhenAll(AddRoleAsync(target, "same", folder), AddRoleAsync(target, "wider", single, folder));
+        Assert.Equal(0, (await InProcessKvctl.RunAsync("role", "set", "admin", "--admin", "auth", "--endpoints", to.Nodes[0].ClientAddress)).Code);
+        await Task.WhenAll(AddUserAsync(source, "app", "new", "same", "wider", "admin"), AddUserAsync(source, "taken", "root"), AddUserAsync(target, "taken"));
+        string[] arguments = ["import", "--from-etcd", from.Nodes[0].ClientAddress, "--once", "--endpoints", to.Nodes[0].ClientAddress];
+
+        Assert.Contains("users and roles are not copied", (await InProcessKvctl.RunAsync([.. arguments, "--prefix", "p/"])).Output, StringComparison.Ordinal);
+        (int code, string printed) = await InProcessKvctl.RunAsync(arguments);
+
+        Assert.Equal(0, code);
+        Assert.All(["copied 1 user and 1 role", "role 'wider' exists here", "role 'admin' exists here", "user 'taken' exists here with other", "for: 'app'."],
+            text => Assert.Contains(text, printed, StringComparison.Ordinal));
+        Assert.Equal(["new", "same"], (await target.CallAsync(EtcdMethods.UserGet, new AuthNameRequest { Name = "app" })).Roles!);
+        Assert.Null((await target.CallAsync(EtcdMethods.UserGet, new AuthNameRequest { Name = "taken" })).Roles);
+        Assert.Equal(["Read app/ app0", "Write k "], (await target.CallAsync(EtcdMethods.RoleGet, new AuthRoleRequest { Role = "new" })).Perm!
+            .Select(permission => $"{permission.PermType} {Text(permission.Key)} {Text(permission.RangeEnd)}"));
+    }
+
+    // etcd 3.4.23 and 3.5.30 accept an empty password, so a copied user must not get one.
+    [Fact]
+    [Trait("Category", "Extended")]
+    public async Task Import_UsersIntoRealEtcd_CannotLogInWithoutAPassword()
+    {
+        Requires.Programs("etcd");
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
+        using RealEtcd to = await RealEtcd.StartAsync();
+        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Address));
+        await AddUserAsync(source, "root", "root");
+
+        Assert.Equal(0, (await InProcessKvctl.RunAsync("import", "--from-etcd", from.Nodes[0].ClientAddress, "--once", "--endpoints", to.Address)).Code);
+
+        await target.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
+        string refusal = (await target.RefusalAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "root" })).Message;
+        Assert.Contains("authentication failed", refusal, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Import_IntoTheSameCluster_IsRefused()
     {
         TestCluster cluster = shared.Cluster;
@@ -82,6 +125,24 @@ public sealed class ImportTests(SharedCluster shared)
         await writing;
         Assert.Equal(6, import.ExitCode);
         Assert.Contains("still writes", printed, StringComparison.Ordinal);
+    }
+
+    private static async Task AddRoleAsync(EtcdCaller store, string name, params Permission[] permissions)
+    {
+        await store.CallAsync(EtcdMethods.RoleAdd, new AuthNameRequest { Name = name });
+        foreach (Permission permission in permissions)
+        {
+            await store.CallAsync(EtcdMethods.RoleGrantPermission, new RoleGrantPermissionRequest { Name = name, Perm = permission });
+        }
+    }
+
+    private static async Task AddUserAsync(EtcdCaller store, string name, params string[] roles)
+    {
+        await store.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = name, Options = new UserAddOptions { NoPassword = true } });
+        foreach (string role in roles)
+        {
+            await store.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = name, Role = role });
+        }
     }
 
     /// <summary>Starts an import, and waits until it has copied everything.</summary>

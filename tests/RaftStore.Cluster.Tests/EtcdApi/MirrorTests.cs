@@ -1,5 +1,6 @@
 using Grpc.Core;
 using RaftStore.Etcd;
+using RaftStore.Kvctl.Mirroring;
 using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Cluster.Tests.EtcdApi;
@@ -122,6 +123,26 @@ public sealed class MirrorTests
     }
 
     [Fact]
+    public async Task Failback_FromAProtectedClusterWhileLeasesEnd_WarnsAndKeepsLeasesApart()
+    {
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
+
+        await FailBackAsync(from, to.Nodes[0].ClientAddress, "revisions continue from");
+    }
+
+    // etcd 3.4.23 and 3.5.30 cannot raise the revision while they run.
+    [Fact]
+    [Trait("Category", "Extended")]
+    public async Task Failback_IntoRealEtcd_IsPromotedWithAWarning()
+    {
+        Requires.Programs("etcd");
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
+        using RealEtcd to = await RealEtcd.StartAsync();
+
+        await FailBackAsync(from, to.Address, "cannot raise its revision");
+    }
+
+    [Fact]
     public async Task Txn_OfAMirrorOnASmallNode_IsLimitedByItsMemory()
     {
         using TestCluster cluster = await TestCluster.StartAsync(1, "--max-memory", "256MiB");
@@ -133,6 +154,52 @@ public sealed class MirrorTests
         };
 
         Assert.Equal(StatusCode.InvalidArgument, (await client.RefusalAsync(EtcdMethods.Txn, request)).Code);
+    }
+
+    /// <summary>Mirrors into an open store in which a lease ends during the copy, and promotes without the source.</summary>
+    private static async Task FailBackAsync(TestCluster from, string to, string aboutRevisions)
+    {
+        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to));
+        long[] leases = [await GrantAsync(source), await GrantAsync(source)];
+        await Task.WhenAll(source.PutAsync("p/a", "1", leases[0]), source.PutAsync("p/b", "1", leases[0]), source.PutAsync("p/c", "1", leases[1]));
+        string token = Path.Combine(from.Directory, "token");
+        await File.WriteAllTextAsync(token, await EnableAuthenticationAsync(source));
+        long old = await GrantAsync(target);
+        await target.PutAsync("p/old", "1", old);
+
+        // A mirror that died at the start of its copy leaves this state.
+        ResponseHeader there = (await source.CallAsync(EtcdMethods.AuthStatus, new EmptyRequest())).Header!;
+        long revision = (await target.ListAsync("p/")).Header!.Revision;
+        await target.PutAsync("__mirror/p/", $$"""
+            {"format":2,"state":"Copying","source":"{{there.ClusterId:x16}}","revision":{{there.Revision}},"cursor":"cC8=",
+            "auditedRevision":{{revision}},"ttls":[]}
+            """);
+        await target.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = old });
+        string[] destination = ["--prefix", "p/", "--endpoints", to];
+        using IRunningProgram mirror = InProcessKvctl.Start(["mirror", "--from", from.Nodes[0].ClientAddress, "--from-token-file", token, .. destination]);
+        await Eventually.HoldsAsync("the mirror has audited the revocation", async () =>
+            MirrorCheckpoint.Parse((await target.ListAsync("__mirror/")).Kvs![0].Value.Span) is { State: MirrorState.Following } stored
+            && stored.AuditedRevision > revision + 2, () => mirror.Output);
+
+        (int code, string printed) = await InProcessKvctl.RunAsync(["mirror", "promote", .. destination]);
+
+        Assert.Equal((0, 0), (code, await mirror.ExitCodeAsync()));
+        Assert.All([mirror.Output, printed], text => Assert.Contains("warning: the source has authentication", text, StringComparison.Ordinal));
+        Assert.Contains(aboutRevisions, printed, StringComparison.Ordinal);
+        await target.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = (await target.ListAsync("p/a")).Kvs![0].Lease });
+        Assert.Equal("p/c", Text(Assert.Single((await target.ListAsync("p/")).Kvs!).Key));
+        Assert.Single((await target.CallAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest())).Leases!);
+
+        static async Task<long> GrantAsync(EtcdCaller store) => (await store.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 3600 })).Id;
+    }
+
+    /// <returns>A token of root.</returns>
+    private static async Task<string> EnableAuthenticationAsync(EtcdCaller store)
+    {
+        await store.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "a long password" });
+        await store.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
+        await store.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
+        return (await store.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "root", Password = "a long password" })).Token!;
     }
 
     private static IRunningProgram StartKvctl(TestCluster cluster, params string[] arguments) =>

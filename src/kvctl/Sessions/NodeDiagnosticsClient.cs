@@ -1,9 +1,8 @@
 using System.Net.Sockets;
 using System.Text.Json.Serialization.Metadata;
 using RaftStore.Client;
-using RaftStore.Kvctl.Sessions;
 
-namespace RaftStore.Kvctl.Doctor;
+namespace RaftStore.Kvctl.Sessions;
 
 /// <summary>The response of one node to one GET.</summary>
 /// <param name="Body">Null if the request failed.</param>
