@@ -74,7 +74,6 @@ namespace RaftStore.Etcd;
 [ProtoSerializable(typeof(ResignRequest))]
 [ProtoSerializable(typeof(ProclaimRequest))]
 [ProtoSerializable(typeof(KeyValue))]
-[ProtoSerializable(typeof(StoredLease))]
 internal sealed partial class EtcdModel : TypeModel
 {
     /// <summary>True for the exceptions with which protobuf-net reports malformed input.</summary>
@@ -108,6 +107,22 @@ internal static class EtcdMarshaller<T>
             IBufferWriter<byte> target = context.GetBufferWriter();
             target.Write(head);
             events.ForEach(encoded => target.Write(encoded));
+        }
+        else if (message is SnapshotResponse { Blob.IsEmpty: false } piece)
+        {
+            // The same for a snapshot's bytes, which are field 3.
+            ArrayBufferWriter<byte> head = new();
+            EtcdModel.Instance.Serialize(head, piece with { Blob = default });
+            head.Write([(byte)((3 << 3) | 2)]);
+            for (int rest = piece.Blob.Length; rest > 0; rest >>= 7)
+            {
+                head.Write([(byte)((rest & 0x7F) | (rest > 0x7F ? 0x80 : 0))]);
+            }
+
+            context.SetPayloadLength(head.WrittenCount + piece.Blob.Length);
+            IBufferWriter<byte> target = context.GetBufferWriter();
+            target.Write(head.WrittenSpan);
+            target.Write(piece.Blob.Span);
         }
         else
         {

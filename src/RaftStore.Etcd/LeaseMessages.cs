@@ -79,11 +79,3 @@ public sealed record LeaseLeasesResponse
     [ProtoMember(1)] public ResponseHeader? Header { get; init; }
     [ProtoMember(2)] public List<LeaseStatus>? Leases { get; init; }
 }
-
-/// <summary>A lease in etcd's database file.</summary>
-[ProtoContract]
-public sealed record StoredLease
-{
-    [ProtoMember(1)] public long Id { get; init; }
-    [ProtoMember(2)] public long Ttl { get; init; }
-}

@@ -18,7 +18,7 @@ public sealed record AuthAccount(
     /// <summary>The <see cref="Secret"/> of a user whose password was left empty. No password matches it.</summary>
     public const string LockedSecret = "!";
 
-    /// <summary>True if the secret is a bcrypt hash, computed by an etcd client.</summary>
+    /// <summary>True if the secret is a bcrypt hash, which etcd can check too.</summary>
     public bool HasBcryptHash => Secret.StartsWith("$2", StringComparison.Ordinal);
 
     internal override AuthRecordKind Kind => IsToken ? AuthRecordKind.Token : AuthRecordKind.User;

@@ -180,7 +180,7 @@ internal readonly struct KeyVersion
         return new KeyVersion(arena, address);
     }
 
-    private static void WriteVarint(Span<byte> header, ref int at, long number)
+    internal static void WriteVarint(Span<byte> header, ref int at, long number)
     {
         ulong rest = unchecked((ulong)number);
         for (; rest >= 0x80; rest >>= 7)

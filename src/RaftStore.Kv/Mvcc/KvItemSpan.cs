@@ -79,6 +79,18 @@ public readonly ref struct KvItemSpan
     internal int CompareValueTo(ReadOnlySpan<byte> other) =>
         _isCompressed ? ValueCompression.Compare(_stored[_keyBytes..], other) : _stored[_keyBytes..].SequenceCompareTo(other);
 
+    /// <summary>The same item with its value uncompressed. The result may use the buffer, which must have room for a compressed item.</summary>
+    internal KvItemSpan Decompress(byte[] buffer)
+    {
+        if (!_isCompressed)
+        {
+            return this;
+        }
+
+        CopyTo(buffer);
+        return new KvItemSpan(buffer.AsSpan(0, Length), _keyBytes, Stamp);
+    }
+
     /// <summary>Hashes <see cref="KeyAndValue"/> without allocating.</summary>
     internal UInt128 HashKeyAndValue()
     {

@@ -20,6 +20,9 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
     /// <summary>True once the scan has reached the end of the range.</summary>
     internal bool IsOver { get; private set; }
 
+    /// <summary>The address of the version that the visitor is looking at.</summary>
+    internal long VisitedAddress { get; private set; }
+
     /// <summary>Passes the next few keys to a visitor, under the read lock.</summary>
     /// <param name="maxKeys">Maximum number of keys to examine, including keys that are skipped because they did not exist at the scanned revision.</param>
     /// <returns>False if the visitor returned false for a key. The next call starts again with the key that the visitor declined.</returns>
@@ -97,6 +100,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
 
         IndexCursor next = isReverse ? at : at.Next;
         bool exists = !version.Stamp.Id.IsAfter(asOf);
+        VisitedAddress = version.Address;
         if (at.Slot.State == VersionState.Superseded || (isReverse && at.Previous?.Slot.State == VersionState.Superseded))
         {
             IndexCursor after = isReverse ? store.Index.Seek(key, asOf) : store.Index.SeekFrom(at, key, asOf);
@@ -104,6 +108,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
             KeyVersion? then = store.VersionBefore(after, key);
             exists = then is not null;
             item = (then ?? version).AsSpan();
+            VisitedAddress = (then ?? version).Address;
         }
 
         if (exists && !item.Stamp.IsTombstone && !visitor(item))

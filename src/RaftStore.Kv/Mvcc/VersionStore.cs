@@ -24,7 +24,9 @@ internal sealed class VersionStore : IDisposable
     /// <summary>How many keys or events a reader examines before it releases the lock.</summary>
     internal const int ReadBatch = 256;
 
-    private const int AddressBits = 43;
+    /// <summary>An address fits into this many bits.</summary>
+    internal const int AddressBits = 43;
+
     private const int RecentEvents = 32;
 
     private readonly Arena _arena;
@@ -35,6 +37,9 @@ internal sealed class VersionStore : IDisposable
         _arena = new Arena(segmentBytes);
         Index = new VersionIndex(_arena);
     }
+
+    /// <summary>Raised under the write lock with a version's id, its old address and its new address.</summary>
+    internal event Action<ChangeId, long, long>? Moved;
 
     internal StoreLock Lock { get; } = new();
 
@@ -256,6 +261,8 @@ internal sealed class VersionStore : IDisposable
         {
             tombstone.DeletedAddress = address;
         }
+
+        Moved?.Invoke(version.Stamp.Id, version.Address, address);
     }
 
     /// <summary>Frees all memory. After this call, every read throws <c>RevisionCompactedException</c>.</summary>

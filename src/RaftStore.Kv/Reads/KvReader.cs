@@ -164,23 +164,6 @@ public sealed class KvReader : IDisposable
     /// <paramref name="revision"/>. The new reader cannot list changes older than this reader's <see cref="FirstChange"/>.</summary>
     public KvReader KeepChangesAfter(long revision) => new(View, Kind, Math.Max(FirstChange, revision + 1));
 
-    /// <summary>Every key, ordered by mod revision. The keys are copied and sorted once; the values are read during enumeration.</summary>
-    public IEnumerable<KvItem> ItemsByRevision()
-    {
-        RangeCursor keys = Read(new RangeQuery(KeyRange.From(default)) { Order = RangeSortOrder.ModRevision, KeysOnly = true });
-        return Enumerate();
-
-        IEnumerable<KvItem> Enumerate()
-        {
-            keys.Reset();
-            foreach (KvItem key in keys.Items())
-            {
-                KvInvariant.Check(TryGet(key.Key.Span, View.Revision, out KvItem item), "a listed key does not exist");
-                yield return item;
-            }
-        }
-    }
-
     /// <summary>Writes the whole state with its history, without checking permissions. The order of the output depends only on the state.</summary>
     /// <param name="progress">Called from time to time with the bytes written so far, so that the caller can limit the rate.</param>
     /// <exception cref="KvInvariantException">The state in memory does not match its hash; the written bytes are useless.</exception>

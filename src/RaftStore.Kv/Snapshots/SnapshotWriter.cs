@@ -32,7 +32,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
     /// <exception cref="KvInvariantException">Thrown after the last key if the state in memory does not match its hash.</exception>
     internal IEnumerable<long> Steps()
     {
-        foreach (ReadOnlyMemory<byte> part in Parts())
+        foreach (ReadOnlyMemory<byte> part in HeaderAndTables(summary).Concat(KeyBatches()))
         {
             for (int done = 0; done < part.Length;)
             {
@@ -57,7 +57,8 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
         yield return _writtenBytes;
     }
 
-    private IEnumerable<ReadOnlyMemory<byte>> Parts()
+    /// <summary>The parts of a snapshot before its keys. Each is valid until the next is read.</summary>
+    internal static IEnumerable<ReadOnlyMemory<byte>> HeaderAndTables(StateSummary summary)
     {
         TableView[] tables = [.. summary.Tables.Filled];
         byte[] header = new byte[SnapshotFormat.HeaderBytes];
@@ -74,7 +75,10 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
                 yield return record;
             }
         }
+    }
 
+    private IEnumerable<ReadOnlyMemory<byte>> KeyBatches()
+    {
         for (bool hasMore = true; hasMore; _batch.ResetWrittenCount())
         {
             hasMore = CopyBatch();

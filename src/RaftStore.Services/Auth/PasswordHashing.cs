@@ -1,13 +1,11 @@
 using System.Buffers.Text;
 using System.Collections.Concurrent;
-using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
 using System.Text;
-using System.Text.RegularExpressions;
 using System.Threading.RateLimiting;
 using Microsoft.AspNetCore.Identity;
-using Microsoft.Extensions.Options;
+using RaftStore.Backup.EtcdFiles;
 using RaftStore.Cluster.Limits;
 using RaftStore.Services.Errors;
 
@@ -29,10 +27,6 @@ internal sealed partial class PasswordHashing : IDisposable
     /// served round-robin.</summary>
     private const int MaxWaiting = 1000;
 
-    /// <summary>The maximum bcrypt cost, at which a hash takes about a second. etcd's default is 10.</summary>
-    private const int MaxBcryptCost = 14;
-
-    private const int Iterations = 210_000;
     private const int MaxRemembered = 10_000;
 
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
@@ -65,7 +59,7 @@ internal sealed partial class PasswordHashing : IDisposable
     public PasswordHashing(ILogger<PasswordHashing> log, TimeProvider time, IPasswordHasher<string>? hasher = null)
     {
         (_log, _time) = (log, time);
-        _hasher = hasher ?? new PasswordHasher<string>(Options.Create(new PasswordHasherOptions { IterationCount = Iterations }));
+        _hasher = hasher ?? new PortablePasswordHasher();
         _dummyHash = new Lazy<string>(() => _hasher.HashPassword("", Convert.ToHexString(RandomNumberGenerator.GetBytes(32))));
     }
 
@@ -82,9 +76,8 @@ internal sealed partial class PasswordHashing : IDisposable
     /// <summary>Parses a base64-encoded bcrypt hash from a client of etcd's API.</summary>
     /// <returns>The hash, or an error if the text is not a valid hash.</returns>
     public static (string? Hash, Problem? Problem) ReadBcrypt(string base64) =>
-        Base64.IsValid(base64) && Encoding.Latin1.GetString(Convert.FromBase64String(base64)) is var hash && BcryptHash().Match(hash) is { Success: true } match
-        && int.Parse(match.Groups[1].ValueSpan, CultureInfo.InvariantCulture) is >= 4 and <= MaxBcryptCost
-            ? (hash, null) : (null, new Problem(ProblemType.InvalidRequest, $"hashedPassword must be a bcrypt hash of cost 4 to {MaxBcryptCost}, in base64."));
+        Base64.IsValid(base64) && Encoding.Latin1.GetString(Convert.FromBase64String(base64)) is var hash && Bcrypt.IsUsable(hash)
+            ? (hash, null) : (null, new Problem(ProblemType.InvalidRequest, $"hashedPassword must be a bcrypt hash of cost 4 to {Bcrypt.MaxCost}, in base64."));
 
     /// <summary>Hashes a new password.</summary>
     /// <returns>The hash, or an error.</returns>
@@ -218,9 +211,6 @@ internal sealed partial class PasswordHashing : IDisposable
     private static LazyPartitionedLimiter<TKey> Limiter<TKey>(int maxFailures)
         where TKey : notnull => new(key =>
             RateLimitPartition.GetFixedWindowLimiter(key, _ => new FixedWindowRateLimiterOptions { PermitLimit = maxFailures, Window = Minute }));
-
-    [GeneratedRegex(@"^\$2[aby]\$([0-9]{2})\$[./A-Za-z0-9]{53}\z")]
-    private static partial Regex BcryptHash();
 
     private static Problem TooBusy() => new(ProblemType.Overloaded, "Too many passwords are being checked. Try again, or log in once and use the token.");
 

@@ -3,7 +3,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>A snapshot inside a file that etcd's client has saved.</summary>
+/// <summary>A snapshot file inside a file that etcd's client has saved. It holds what etcd's database lacks; earlier versions put the whole state into
+/// it.</summary>
 /// <remarks>The snapshot and the final SHA-256 hash each begin at a multiple of 512 bytes. etcd's client uses the alignment to check that the file is complete.
 /// <code>etcd's database | snapshot | fewer than 512 zeros | i64 snapshot's length | u64 magic "SNAPPAD1" | SHA-256 of all preceding bytes</code></remarks>
 public static class EmbeddedSnapshot
@@ -30,20 +31,27 @@ public static class EmbeddedSnapshot
     public static bool IsWrapperDamaged(IFileSystem files, string path)
     {
         using IFile file = files.Open(path, FileOpenMode.Read);
-        if (Find(file).End == file.LengthBytes)
-        {
-            return false;
-        }
+        return Find(file).End != file.LengthBytes && !HashMatches(file, progress: null);
+    }
 
+    /// <summary>True if the file's length shows that it ends with a SHA-256. etcd's tools decide in the same way.</summary>
+    internal static bool HasHash(IReadableFile file) => file.LengthBytes % UnitBytes == SnapshotFormat.HashBytes;
+
+    /// <summary>True if the file ends with the SHA-256 of the rest.</summary>
+    /// <param name="progress">Receives the length of each piece that was read.</param>
+    internal static bool HashMatches(IReadableFile file, Action<int>? progress)
+    {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         byte[] piece = new byte[SnapshotFormat.MaxBlockBytes];
         long hashAt = file.LengthBytes - SnapshotFormat.HashBytes;
         for (long offset = 0; offset < hashAt; offset += piece.Length)
         {
-            hash.AppendData(piece, 0, file.Read(offset, piece.AsSpan(0, (int)Math.Min(piece.Length, hashAt - offset))));
+            int count = file.Read(offset, piece.AsSpan(0, (int)Math.Min(piece.Length, hashAt - offset)));
+            hash.AppendData(piece, 0, count);
+            progress?.Invoke(count);
         }
 
-        return !piece.AsSpan(0, file.Read(hashAt, piece)).SequenceEqual(hash.GetHashAndReset());
+        return piece.AsSpan(0, file.Read(hashAt, piece)).SequenceEqual(hash.GetHashAndReset());
     }
 
     /// <summary>Finds the snapshot's byte range in a file. The range is the whole file, except in a backup from <c>etcdctl snapshot save</c>.</summary>

@@ -103,10 +103,7 @@ internal static class SnapshotFormat
         headerCrc = 0;
         if (file.Read(offset, start) < start.Length || BinaryPrimitives.ReadUInt32LittleEndian(start) != HeaderMagic)
         {
-            throw BinaryPrimitives.ReadUInt32LittleEndian(start[16..]) == EmbeddedSnapshot.DatabaseMagic
-                ? new DataDirectoryException(path, -1, "this backup is incomplete, or etcd itself wrote it. To move one of etcd's here, restore it with "
-                    + "etcdctl, start that etcd, and run kvctl import --from-etcd")
-                : Damaged(path, offset, "its first bytes are not those of a snapshot");
+            throw Damaged(path, offset, "its first bytes are not those of a snapshot");
         }
 
         uint claimed = BinaryPrimitives.ReadUInt32LittleEndian(start[8..]);

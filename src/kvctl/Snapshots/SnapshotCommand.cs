@@ -7,6 +7,8 @@ internal static class SnapshotCommand
 {
     private const string DefaultName = "n1";
 
+    private const string Kinds = "A snapshot of RaftStore, or of etcd 3.4 or 3.5. A zip or gzip file is first unpacked into TMPDIR.";
+
     /// <summary>The server's default peer address.</summary>
     private const string DefaultPeer = "127.0.0.1:7500";
 
@@ -56,24 +58,36 @@ internal static class SnapshotCommand
 
     private static Command CreateInspect()
     {
-        Argument<string> file = File("The file to check.");
+        Argument<string> file = File(Kinds);
         var command = new Command("inspect",
             "Checks every byte of a snapshot and shows what it holds. Exits with 6 if it is damaged, and says where.") { file };
-        command.SetAction(isWrite: false, (session, _) =>
-            Task.FromResult(SnapshotFiles.Inspect(session, session.Parsed.GetValue(file)!)));
+        Option<bool> skipsHash = AddSkipHashCheck(command);
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
+            Task.FromResult(SnapshotFiles.Inspect(session, session.Parsed.GetValue(file)!, session.Parsed.GetValue(skipsHash), cancellationToken)));
         return command;
     }
 
     private static Command CreateRestore()
     {
-        Argument<string> file = File("The snapshot.");
+        Argument<string> file = File(Kinds);
         var command = new Command("restore",
             "Creates a new cluster of one member, with a new id, from a snapshot. No running node is needed. Then start it: raftstore --name NAME "
             + "--data DIR") { file };
         Func<ParseResult, RestoreTarget> target = AddRestoreOptions(command);
-        command.SetAction(isWrite: false, (session, _) =>
-            Task.FromResult(SnapshotFiles.Restore(session, session.Parsed.GetValue(file)!, target(session.Parsed))));
+        Option<bool> skipsHash = AddSkipHashCheck(command);
+        command.SetAction(isWrite: false, (session, cancellationToken) => Task.FromResult(
+            SnapshotFiles.Restore(session, session.Parsed.GetValue(file)!, session.Parsed.GetValue(skipsHash), target(session.Parsed), cancellationToken)));
         return command;
+    }
+
+    private static Option<bool> AddSkipHashCheck(Command command)
+    {
+        var option = new Option<bool>("--skip-hash-check")
+        {
+            Description = "Accept a file of etcd whose SHA-256 is missing or wrong, such as a copy of member/snap/db. Damage may then go unnoticed.",
+        };
+        command.Add(option);
+        return option;
     }
 
     private static Argument<string> File(string description) => new("FILE") { Description = description };

@@ -1,6 +1,8 @@
+using RaftStore.Backup.EtcdFiles;
 using RaftStore.Contracts;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
+using RaftStore.Kv.Tables;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Bootstrap;
@@ -22,27 +24,47 @@ internal sealed record RestoreTarget(string Data, string Name, string Peer, long
 /// <summary><c>snapshot inspect</c> and <c>snapshot restore</c>: work on snapshot files, without any node.</summary>
 internal static class SnapshotFiles
 {
-    public static int Inspect(Session session, string file) => WithFile(session, file, backup =>
-    {
-        if (EmbeddedSnapshot.IsWrapperDamaged(LocalDisk.Open(), file))
+    /// <param name="skipsHash">True to accept a file of etcd without a matching SHA-256.</param>
+    public static int Inspect(Session session, string file, bool skipsHash, CancellationToken cancellationToken) =>
+        WithFile(session, file, (files, path, progress) =>
         {
-            session.Note($"{file}: the part for etcd is damaged, so etcdctl cannot restore this file. kvctl snapshot restore still can");
-            return ExitCode.CheckFailed;
-        }
+            EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path) ? EtcdSnapshot.Read(files, path, checksOnly: true, skipsHash, progress) : null;
+            if (etcd is { Origin: null })
+            {
+                Warn(session, etcd.Warnings);
+                session.Print(session.IsJson ? ToJson(file, etcd) : Text(etcd, skipsHash));
+                return ExitCode.Ok;
+            }
 
-        session.Print(session.IsJson ? ToJson(file, backup) : Text(backup));
-        return ExitCode.Ok;
-    });
+            BackupFile backup = etcd?.Origin ?? Read(files, path, reader => BackupFile.Check(reader, path, progress));
+            if (etcd is null && !skipsHash && EmbeddedSnapshot.IsWrapperDamaged(files, path))
+            {
+                session.Note($"{file}: the part for etcd is damaged, so etcdctl cannot restore this file. kvctl snapshot restore still can");
+                return ExitCode.CheckFailed;
+            }
 
-    public static int Restore(Session session, string file, RestoreTarget target)
+            Warn(session, etcd is null ? [] : EtcdAuthBuckets.FindLosses(etcd.Auth).Select(loss => $"if you restore etcd from this file: {loss}"));
+            session.Print(session.IsJson ? ToJson(file, backup) : Text(backup) + Verdict(skipsHash));
+            return ExitCode.Ok;
+        }, cancellationToken);
+
+    /// <inheritdoc cref="Inspect"/>
+    public static int Restore(Session session, string file, bool skipsHash, RestoreTarget target, CancellationToken cancellationToken)
     {
         Check(target);
-        return WithFile(session, file, backup =>
-            CreateCluster(session, target, backup.Cluster, backup.Metadata.LastIncluded, backup.Facts.Revision, BackupFile.Load(LocalDisk.Open(), file)));
+        return WithFile(session, file, (files, path, progress) =>
+        {
+            EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path) ? EtcdSnapshot.Read(files, path, checksOnly: false, skipsHash, progress) : null;
+            BackupFile? backup = etcd is null ? Read(files, path, reader => BackupFile.Check(reader, path, progress)) : etcd.Origin;
+            using KvStore store = etcd?.Store ?? Read(files, path, reader => BackupFile.Load(reader, path, progress));
+            Warn(session, etcd?.Warnings ?? []);
+            return CreateCluster(
+                session, target, backup?.Cluster ?? ClusterId.None, backup?.Metadata.LastIncluded ?? new EntryId(1, 1), store.Current.Revision, store);
+        }, cancellationToken);
     }
 
     /// <summary>Writes the data directory of a new cluster, and prints how to start it.</summary>
-    /// <param name="from">The id of the source cluster.</param>
+    /// <param name="from">The id of the source cluster; <see cref="ClusterId.None"/> for etcd.</param>
     /// <param name="last">The source cluster's last known entry.</param>
     /// <param name="lastRevision">The source cluster's last known revision. The source cluster may have reached a higher revision than the restored
     /// store.</param>
@@ -80,8 +102,38 @@ internal static class SnapshotFiles
                 member.Id.ToString(), member.Name, backup.Metadata.Configuration.IsLearner(member.Id) ? "learner" : "voter", member.PeerAddress))),
         SnapshotJson.Default.SnapshotOutput);
 
-    /// <summary>Verifies a whole snapshot file, and passes the result to <c>run</c>.</summary>
-    private static int WithFile(Session session, string file, Func<BackupFile, int> run)
+    private static T Read<T>(IFileSystem files, string path, Func<SnapshotFileReader, T> read)
+    {
+        using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(files.Open(path, FileOpenMode.Read), path);
+        return read(reader);
+    }
+
+    private static void Warn(Session session, IEnumerable<string> warnings)
+    {
+        foreach (string warning in warnings)
+        {
+            session.Note($"warning: {warning}");
+        }
+    }
+
+    /// <summary>Reports the bytes of all passes over a file, once a second.</summary>
+    private static Action<int> Progress(Session session, CancellationToken cancellationToken)
+    {
+        (long readBytes, long nextMs) = (0, Environment.TickCount64 + 1000);
+        return bytes =>
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            readBytes += bytes;
+            if (!session.IsJson && Environment.TickCount64 >= nextMs)
+            {
+                session.Note(string.Create(CultureInfo.InvariantCulture, $"checking and reading the snapshot: {readBytes >> 20} MiB so far"));
+                nextMs = Environment.TickCount64 + 1000;
+            }
+        };
+    }
+
+    /// <summary>Passes the file's path to <c>run</c>, or that of its unpacked contents, and turns errors into exit codes.</summary>
+    private static int WithFile(Session session, string file, Func<IFileSystem, string, Action<int>, int> run, CancellationToken cancellationToken)
     {
         // Reject special files, because reading a pipe would block until another process writes to it.
         if (FileSystems.IsSpecialFile(file))
@@ -91,19 +143,21 @@ internal static class SnapshotFiles
 
         try
         {
-            return run(BackupFile.Check(LocalDisk.Open(), file));
+            (IFileSystem files, Action<int> progress) = (LocalDisk.Open(), Progress(session, cancellationToken));
+            using CompressedFile? unpacked = CompressedFile.Unpack(files, file, progress);
+            return run(files, unpacked?.Path ?? file, progress);
         }
         catch (DataDirectoryException damaged)
         {
             string offset = damaged.OffsetBytes < 0 ? "" : string.Create(CultureInfo.InvariantCulture, $", offset {damaged.OffsetBytes}");
-            session.Note($"{file}{offset}: {damaged.Finding}");
+            session.Note($"{file}{(damaged.Path == file ? "" : " (unpacked)")}{offset}: {damaged.Finding}");
             return ExitCode.CheckFailed;
         }
         catch (StorageIoException failure) when (failure.Path == file && (failure.Operation == "open" || Directory.Exists(file)))
         {
             throw new UsageException($"'{file}' cannot be read: {FileErrors.Of(file, failure)}");
         }
-        catch (StorageIoException failure)
+        catch (Exception failure) when (failure is StorageIoException or IOException or UnauthorizedAccessException)
         {
             session.Note(failure.Message);
             return ExitCode.Unavailable;
@@ -152,12 +206,39 @@ internal static class SnapshotFiles
                 + $"{member.PeerAddress}{(backup.Metadata.Configuration.IsLearner(member.Id) ? ", learner" : "")}\n"));
         }
 
-        return text.Append("every checksum matches\n").ToString();
+        return text.ToString();
+    }
+
+    private static string Verdict(bool skipsHash) => skipsHash ? "the file's SHA-256 was not checked\n" : "every checksum matches\n";
+
+    private static string Text(EtcdSnapshot etcd, bool skipsHash) => string.Create(CultureInfo.InvariantCulture, $"""
+        written by          etcd
+        revision            {etcd.Facts.Revision}
+        keys                {etcd.Facts.Keys}
+        bytes               {etcd.Facts.StoredBytes} of keys and values, without history
+        leases              {etcd.Leases}
+        users               {etcd.Auth.Accounts.Count()}
+        roles               {etcd.Auth.Roles.Count()}
+        authentication      {(etcd.Auth.IsEnabled ? "on" : "off")}
+        {Verdict(skipsHash)}
+        """);
+
+    private static string ToJson(string file, EtcdSnapshot etcd) => Json.Line(
+        new(file, "etcd", etcd.Facts.Revision, etcd.Facts.Keys, etcd.Facts.StoredBytes, etcd.Leases, etcd.Auth.Accounts.Count(), etcd.Auth.Roles.Count(),
+            etcd.Auth.IsEnabled, etcd.Warnings),
+        SnapshotJson.Default.EtcdSnapshotOutput);
+
+    private static string Origin(ClusterId from, KvView restored)
+    {
+        (string keys, AuthView auth) = (TextFormat.Count(restored.KeyCount, "key"), restored.Table<AuthView>());
+        return from != ClusterId.None ? $"cluster {from}: {keys}"
+            : $"etcd: {keys}, {TextFormat.Count(restored.Table<LeasesView>().All.Count(), "lease")}, {TextFormat.Count(auth.Accounts.Count(), "user")}, "
+                + $"{TextFormat.Count(auth.Roles.Count(), "role")}; authentication is {(auth.IsEnabled ? "on" : "off")}";
     }
 
     private static string Restored(RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored) =>
         string.Create(CultureInfo.InvariantCulture, $"""
-        restored revision {restored.Revision} of cluster {from}: {TextFormat.Count(restored.KeyCount, "key")}
+        restored revision {restored.Revision} of {Origin(from, restored)}
         new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
         all earlier revisions are compacted
         start it:  {plan.StartCommand(target.Data)}
@@ -165,6 +246,7 @@ internal static class SnapshotFiles
         """);
 
     private static string ToJson(RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored) => Json.Line(
-        new(plan.Cluster.ToString(), plan.Name, target.Data, plan.Revision, from.ToString(), restored.Revision, restored.KeyCount),
+        new(plan.Cluster.ToString(), plan.Name, target.Data, plan.Revision, from == ClusterId.None ? null : from.ToString(), restored.Revision,
+            restored.KeyCount),
         SnapshotJson.Default.RestoreOutput);
 }

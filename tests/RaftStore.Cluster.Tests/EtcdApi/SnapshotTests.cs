@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json;
+using Grpc.Core;
 using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
 
@@ -9,7 +10,7 @@ namespace RaftStore.Cluster.Tests.EtcdApi;
 [Trait("Category", "Extended")]
 public sealed class SnapshotTests
 {
-    /// <summary>A branch page of bbolt has room for 123 children. With a page for each key, this many leave a single one for the last branch.</summary>
+    /// <summary>A branch page gets up to 120 children. With a leaf for each key, this many need a second level of branches.</summary>
     private const int Keys = 124;
 
     [Fact]
@@ -39,19 +40,78 @@ public sealed class SnapshotTests
         Assert.Equal(revision + 2, await theirs.PutAsync("k/after", "1"));
     }
 
+    [Fact]
+    public async Task RoundTrip_FromEtcdAndBack_KeepsKeysPasswordsAndPermissions()
+    {
+        Requires.Programs("etcd", "etcdctl");
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 1);
+        (TestNode node, string file) = (cluster.Nodes[0], Path.Combine(cluster.Directory, "saved.db"));
+        string keys;
+        using (RealEtcd first = await RealEtcd.StartAsync())
+        {
+            using EtcdCaller caller = new(new Uri(first.Address));
+            await FillAsync(caller);
+            foreach (string line in new[] { "user add root:pw", "user grant-role root root", "role add app", "role grant-permission app read k/ --prefix",
+                "user add ada:hers", "user grant-role ada app", "auth enable" })
+            {
+                await RunAsync(first.Address, "root:pw", line);
+            }
+
+            keys = await ListAsync(first.Address, "ada:hers");
+            await RunAsync(first.Address, "root:pw", $"snapshot save {file}");
+        }
+
+        node.Kill();
+        node.DataPath = Path.Combine(cluster.Directory, "moved");
+        (int code, string output) = await InProcessKvctl.RunAsync("snapshot", "restore", file, "--data", node.DataPath, "--peer", node.PeerAddress);
+        Assert.True(code == 0, output);
+        node.Start();
+        await Eventually.HoldsAsync("the node serves", async () =>
+            (await InProcessKvctl.RunAsync("get", "k/1", "--endpoints", node.ClientAddress)).Output.Contains("Authenticate", StringComparison.Ordinal));
+        Assert.Equal(keys, await ListAsync(node.ClientAddress, "ada:hers"));
+        foreach (string line in new[] { "user add bob:his", "user grant-role bob root", "user grant-role bob app", $"snapshot save {file}" })
+        {
+            await RunAsync(node.ClientAddress, "root:pw", line);
+        }
+
+        await EtcdctlAsync("snapshot", "restore", file, "--data-dir", Path.Combine(cluster.Directory, "back"));
+        using RealEtcd etcd = await RealEtcd.StartAsync(Path.Combine(cluster.Directory, "back"));
+        using EtcdCaller anybody = new(new Uri(etcd.Address));
+        await anybody.RefusalAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k/1") });
+        Assert.Equal(keys, await ListAsync(etcd.Address, "ada:hers"));
+        string token = (await anybody.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "ada", Password = "hers" })).Token!;
+        Assert.Equal(StatusCode.PermissionDenied,
+            (await anybody.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("k/1") }, new() { { "token", token } })).Code);
+        Assert.Equal("ada\nbob\nroot\n", await RunAsync(etcd.Address, "bob:his", "user list"));
+    }
+
+    private static Task<string> RunAsync(string address, string user, string line) =>
+        EtcdctlAsync(["--endpoints", address, "--user", user, "--dial-timeout", "60s", "--command-timeout", "60s", .. line.Split(' ')]);
+
+    private static async Task<string> ListAsync(string address, string user)
+    {
+        using JsonDocument listed = JsonDocument.Parse(await RunAsync(address, user, "get k/ --prefix -w json"));
+        return listed.RootElement.GetProperty("kvs").GetRawText();
+    }
+
     private static async Task<long> FillAsync(EtcdCaller store)
     {
         await store.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = 7, Ttl = 600 });
         await store.PutAsync("k/leased", "old");
-        await store.CallAsync(EtcdMethods.Txn, new TxnRequest
+        foreach (int[] numbers in Enumerable.Range(0, Keys).Chunk(31))
         {
-            Success = [.. Enumerable.Range(0, Keys).Select(i => new RequestOp
+            await store.CallAsync(EtcdMethods.Txn, new TxnRequest
             {
-                RequestPut = new PutRequest { Key = Bytes($"k/{i}"), Value = Bytes(new string('v', 4000 + i)) },
-            })],
-        });
-        await store.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes("k/5") });
-        return await store.PutAsync("k/leased", new string('w', 1 << 20), lease: 7);
+                Success = [.. numbers.Select(i => new RequestOp
+                {
+                    RequestPut = new PutRequest { Key = Bytes($"k/{i}"), Value = Bytes(new string('v', 33_000 + i)) },
+                })],
+            });
+        }
+
+        // The last revision leaves no key.
+        await store.PutAsync("k/leased", new string('w', 1 << 20), lease: 7);
+        return (await store.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes("k/5") })).Header!.Revision;
     }
 
     private static async Task<string[]> DescribeAsync(EtcdCaller store) => [.. (await store.ListAsync("k/")).Kvs!

@@ -1,13 +1,12 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using Grpc.Core;
+using RaftStore.Backup.EtcdFiles;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Etcd;
 using RaftStore.Kv.Commands;
-using RaftStore.Node.Recovery;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Storage.Files;
-using RaftStore.Storage.Snapshots;
 using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Server.Tests.Etcd;
@@ -20,7 +19,7 @@ public sealed class EtcdMaintenanceTests
     {
         await using TestServer server = await TestServer.StartReadyAsync();
         using EtcdCaller etcd = new(server.BaseAddress);
-        long revision = await etcd.PutAsync("k", new string('v', 200_000));
+        long revision = await etcd.PutAsync("k", new string('v', 600_000));
         await using FileStream file = new(Path.GetTempFileName(), FileMode.Open, FileAccess.Write, FileShare.Read, bufferSize: 0, FileOptions.DeleteOnClose);
 
         using var call = await AskForSnapshotAsync(etcd);
@@ -30,16 +29,8 @@ public sealed class EtcdMaintenanceTests
         }
 
         Assert.Equal(32, file.Length % 512);
-        Assert.Equal(revision, BackupFile.Check(new PosixFileSystem(), file.Name).Facts.Revision);
-        Assert.False(EmbeddedSnapshot.IsWrapperDamaged(new PosixFileSystem(), file.Name));
-
-        file.Position = 100_000;
-        file.WriteByte(1);
-        Assert.True(EmbeddedSnapshot.IsWrapperDamaged(new PosixFileSystem(), file.Name));
-
-        file.SetLength(100_000);
-        DataDirectoryException cut = Assert.Throws<DataDirectoryException>(() => BackupFile.Check(new PosixFileSystem(), file.Name));
-        Assert.Contains("--from-etcd", cut.Message, StringComparison.Ordinal);
+        Assert.InRange(file.Length, 600_000, 650_000);
+        Assert.Equal(revision, EtcdSnapshot.Read(new PosixFileSystem(), file.Name, checksOnly: true, skipsHash: false).Origin!.Facts.Revision);
     }
 
     [Fact]
@@ -48,6 +39,7 @@ public sealed class EtcdMaintenanceTests
         await using TestServer server = await TestServer.StartReadyAsync();
         using EtcdCaller etcd = new(server.BaseAddress);
         await etcd.PutAsync("k", new string('v', 1 << 20));
+        await etcd.PutAsync("l", new string('v', 1 << 20));
         using var first = await AskForSnapshotAsync(etcd);
         using (var second = await AskForSnapshotAsync(etcd))
         {

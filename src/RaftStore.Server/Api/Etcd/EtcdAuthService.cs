@@ -1,3 +1,4 @@
+using RaftStore.Backup.EtcdFiles;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Services.Accounts;
@@ -181,16 +182,8 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
     private static AuthRole FindRole(AuthView rules, string? name) =>
         rules.FindRole(name ?? "") ?? throw EtcdErrors.Precondition("role name not found");
 
-    private static Permission ToMessage(KeyPermission permission)
-    {
-        (ReadOnlyMemory<byte> start, ReadOnlyMemory<byte>? end) = permission.Keys;
-        return new Permission
-        {
-            PermType = (PermissionType)(permission.Access - 1),
-            Key = start.IsEmpty ? new byte[1] : start,
-            RangeEnd = permission.Keys.IsSameAs(KeyRange.Only(start)) ? default : end ?? new byte[1],
-        };
-    }
+    private static Permission ToMessage(KeyPermission permission) => EtcdPermission.Of(permission) is { } granted
+        ? new Permission { PermType = (PermissionType)granted.Type, Key = granted.Key, RangeEnd = granted.RangeEnd } : new Permission();
 
     /// <param name="hashed">A bcrypt hash. If a hash is given, the password is ignored.</param>
     private async Task<string> HashAsync(string? password, string? hashed)

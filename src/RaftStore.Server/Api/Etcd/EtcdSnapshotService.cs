@@ -1,17 +1,16 @@
-using System.Security.Cryptography;
 using Grpc.Core;
+using RaftStore.Backup.EtcdFiles;
 using RaftStore.Etcd;
 using RaftStore.Node;
 using RaftStore.Services.Backup;
-using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Serves <c>etcdctl snapshot save</c>. Both etcd and RaftStore can restore the file. <see cref="EmbeddedSnapshot"/> describes the format.</summary>
-internal sealed class EtcdSnapshotService(NodeService node, BackupService backups, EtcdMaintenanceService maintenance)
+/// <summary>Serves <c>etcdctl snapshot save</c>. Both etcd and RaftStore can restore the file, which <see cref="EtcdSnapshotWriter"/> describes.</summary>
+internal sealed partial class EtcdSnapshotService(NodeService node, BackupService backups, EtcdMaintenanceService maintenance, ILogger<EtcdSnapshotService> log)
 {
-    /// <summary>The maximum number of bytes in one response.</summary>
-    private const int BlobBytes = 64 << 10;
+    /// <summary>The maximum number of bytes in one response. gRPC clients accept 4 MiB by default.</summary>
+    private const int BlobBytes = 512 << 10;
 
     /// <summary>Streams a snapshot of this node's state.</summary>
     public async Task SnapshotAsync(EtcdCall call, EmptyRequest request, IServerStreamWriter<SnapshotResponse> responses)
@@ -23,45 +22,29 @@ internal sealed class EtcdSnapshotService(NodeService node, BackupService backup
         }
     }
 
+    [LoggerMessage(1170, LogLevel.Warning, "If etcd is restored from the snapshot of revision {Revision}: {Loss}")]
+    private static partial void LogLoss(ILogger logger, long revision, string loss);
+
     private async Task SendAsync(CapturedState captured, IServerStreamWriter<SnapshotResponse> responses, CancellationToken cancellationToken)
     {
-        using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, captured.Dropped);
-        using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        ArrayBufferWriter<byte> piece = new(2 * BlobBytes);
-        await SendStepsAsync(EtcdDatabase.WriteInSteps(captured.Reader, piece));
-
-        using SnapshotEncoder encoder = new(node.Cluster, captured.Metadata, bytes => piece.Write(bytes));
-        await SendStepsAsync(captured.Reader.WriteSnapshotInSteps(encoder));
-        encoder.Complete();
-        piece.Write(EmbeddedSnapshot.PaddingAfter(encoder.LengthBytes));
-        await SendPieceAsync();
-        piece.Write(hash.GetHashAndReset());
-        await SendPieceAsync();
-
-        async Task SendStepsAsync(IEnumerable<long> steps)
+        // etcd's API has no field for a warning.
+        foreach (string loss in EtcdAuthBuckets.FindLosses(captured.View.Table<AuthView>()))
         {
-            foreach (long _ in steps)
-            {
-                cutOff.Token.ThrowIfCancellationRequested();
-                if (piece.WrittenCount >= BlobBytes)
-                {
-                    await SendPieceAsync();
-                }
-            }
+            LogLoss(log, captured.View.Revision, loss);
         }
 
-        async Task SendPieceAsync()
+        using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, captured.Dropped);
+        await EtcdSnapshotWriter.WriteAsync(captured, node.Cluster, SendPieceAsync, cutOff.Token);
+
+        async Task SendPieceAsync(ReadOnlyMemory<byte> piece)
         {
-            hash.AppendData(piece.WrittenSpan);
-            for (int sent = 0; sent < piece.WrittenCount; sent += BlobBytes)
+            for (int sent = 0; sent < piece.Length; sent += BlobBytes)
             {
-                ReadOnlyMemory<byte> blob = piece.WrittenMemory.Slice(sent, Math.Min(BlobBytes, piece.WrittenCount - sent));
+                ReadOnlyMemory<byte> blob = piece.Slice(sent, Math.Min(BlobBytes, piece.Length - sent));
                 cutOff.CancelAfter(BackupService.StallTimeout);
                 SnapshotResponse response = new() { Header = node.HeaderAt(captured.View.Revision), Blob = blob, Version = maintenance.ClusterVersion };
                 await responses.WriteAsync(response, cutOff.Token);
             }
-
-            piece.ResetWrittenCount();
         }
     }
 }

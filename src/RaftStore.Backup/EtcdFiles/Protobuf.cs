@@ -1,0 +1,120 @@
+using System.Buffers;
+using System.Numerics;
+using System.Text;
+using System.Text.Unicode;
+
+namespace RaftStore.Backup.EtcdFiles;
+
+/// <summary>Writes protobuf fields with numbers below 16. A serializer would need an object for each key, and could not give its length beforehand.</summary>
+internal static class Protobuf
+{
+    /// <summary>The length of a field with a number. Zero takes no space.</summary>
+    public static int SizeOfNumber(long number) => number == 0 ? 0 : 2 + (BitOperations.Log2(unchecked((ulong)number)) / 7);
+
+    /// <summary>The length of a field with so many bytes. Empty fields take no space.</summary>
+    public static int SizeOfBytes(int length) => SizeOfNumber(length) + length;
+
+    /// <summary>Writes a field, and returns the space after it.</summary>
+    public static Span<byte> Write(this Span<byte> target, int field, long number) => WriteTagged(target, field << 3, number);
+
+    /// <inheritdoc cref="Write(Span{byte}, int, long)"/>
+    public static Span<byte> Write(this Span<byte> target, int field, scoped ReadOnlySpan<byte> bytes)
+    {
+        target = WriteTagged(target, (field << 3) | 2, bytes.Length);
+        bytes.CopyTo(target);
+        return target[bytes.Length..];
+    }
+
+    /// <summary>Appends a field.</summary>
+    public static ArrayBufferWriter<byte> With(this ArrayBufferWriter<byte> message, int field, long number)
+    {
+        message.GetSpan(SizeOfNumber(number)).Write(field, number);
+        message.Advance(SizeOfNumber(number));
+        return message;
+    }
+
+    /// <inheritdoc cref="With(ArrayBufferWriter{byte}, int, long)"/>
+    public static ArrayBufferWriter<byte> With(this ArrayBufferWriter<byte> message, int field, ReadOnlySpan<byte> bytes)
+    {
+        message.GetSpan(SizeOfBytes(bytes.Length)).Write(field, bytes);
+        message.Advance(SizeOfBytes(bytes.Length));
+        return message;
+    }
+
+    private static Span<byte> WriteTagged(Span<byte> target, int tag, long number)
+    {
+        if (number == 0)
+        {
+            return target;
+        }
+
+        target[0] = (byte)tag;
+        int at = 1;
+        ulong rest = unchecked((ulong)number);
+        for (; rest >= 0x80; rest >>= 7)
+        {
+            target[at++] = unchecked((byte)(rest | 0x80));
+        }
+
+        target[at] = (byte)rest;
+        return target[(at + 1)..];
+    }
+}
+
+/// <summary>Reads the fields of a protobuf message without copying them. Every member throws <see cref="FormatException"/> for malformed input.</summary>
+internal ref struct ProtobufReader(ReadOnlySpan<byte> message)
+{
+    private ReadOnlySpan<byte> _rest = message;
+    private ReadOnlySpan<byte> _bytes;
+    private long _number;
+    private bool _isNumber;
+
+    /// <summary>The current field's number.</summary>
+    public long Field { get; private set; }
+
+    public readonly long Number => _isNumber ? _number : throw Malformed();
+
+    public readonly ReadOnlySpan<byte> Bytes => _isNumber ? throw Malformed() : _bytes;
+
+    public readonly string Text => Utf8.IsValid(Bytes) ? Encoding.UTF8.GetString(Bytes) : throw new FormatException("a name is not valid UTF-8");
+
+    /// <summary>Moves to the next field.</summary>
+    /// <returns>False at the end.</returns>
+    public bool Next()
+    {
+        if (_rest.IsEmpty)
+        {
+            return false;
+        }
+
+        long tag = ReadVarint();
+        (Field, _isNumber, _number) = (tag >>> 3, (tag & 7) == 0, ReadVarint());
+        long length = _isNumber ? 0 : _number;
+        if (Field == 0 || (tag & 7) is not (0 or 2) || length < 0 || length > _rest.Length)
+        {
+            throw Malformed();
+        }
+
+        _bytes = _rest[..(int)length];
+        _rest = _rest[(int)length..];
+        return true;
+    }
+
+    private static FormatException Malformed() => new("a record is not valid protobuf");
+
+    private long ReadVarint()
+    {
+        long number = 0;
+        for (int at = 0; at < Math.Min(10, _rest.Length); at++)
+        {
+            number |= (_rest[at] & 0x7FL) << (7 * at);
+            if (_rest[at] < 0x80)
+            {
+                _rest = _rest[(at + 1)..];
+                return number;
+            }
+        }
+
+        throw Malformed();
+    }
+}

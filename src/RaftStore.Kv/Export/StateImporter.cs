@@ -1,0 +1,215 @@
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.State;
+using RaftStore.Kv.Store;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.Export;
+
+/// <summary>Builds a store without history from keys that keep their revisions and versions. The rest of the state comes from a <see cref="StateAnnex"/>, or is
+/// added piece by piece. Not thread-safe.</summary>
+/// <remarks>Every method throws <see cref="FormatException"/> for input that no store can hold. The importer is useless afterwards.</remarks>
+public sealed class StateImporter : IDisposable
+{
+    private readonly KvState _state = new(KvLimits.Default);
+    private readonly bool _checksOnly;
+    private readonly long[] _stamp = new long[StateAnnex.NumbersPerKey];
+    private Func<ReadOnlyMemory<byte>>? _annex;
+    private ReadOnlyMemory<byte> _block;
+    private StateSummary? _header;
+    private UInt128 _hash;
+    private UInt128 _historySum;
+    private VersionTotals _totals;
+    private long _lastModRevision;
+    private bool _hasGivenStore;
+
+    /// <summary>Begins with an empty store.</summary>
+    /// <param name="checksOnly">True to keep only keys and tables in memory. <see cref="Complete"/> then gives no store.</param>
+    public StateImporter(bool checksOnly) => _checksOnly = checksOnly;
+
+    /// <summary>The users and roles so far.</summary>
+    public AuthView Auth => _state.Auth.Current;
+
+    /// <summary>The number of leases so far.</summary>
+    public int LeaseCount => _state.Leases.Count;
+
+    /// <summary>Takes the tables from an annex. Call this first, and then add only the keys of the same export, newest first.</summary>
+    /// <param name="readBlock">Returns the annex's next bytes, or nothing at its end. They must stay valid until the next call.</param>
+    public void UseAnnex(Func<ReadOnlyMemory<byte>> readBlock)
+    {
+        (_annex, _state.Rules) = (readBlock, RulesVersion.None);
+        Require(Take(StateAnnex.Magic.Length).AsSpan().SequenceEqual(StateAnnex.Magic), "RaftStore's part has an unknown format");
+        _header = SnapshotFormat.ReadHeader(Take(SnapshotFormat.HeaderBytes), out int tables, out _hash);
+        for (; tables > 0; tables--)
+        {
+            StateTable? table = _state.Tables.Find(SnapshotFormat.ReadTableHeader(Take(SnapshotFormat.TableHeaderBytes), out long records));
+            Require(table is not null, "it holds an unknown table. If a newer version of RaftStore wrote it, use that version");
+            for (; records > 0; records--)
+            {
+                uint bytes = BinaryPrimitives.ReadUInt32LittleEndian(Take(TableView.RecordHeaderBytes));
+                Require(bytes <= TableView.MaxRecordBytes && table!.TryRestore(Take((int)bytes)), "it holds a record that does not fit its table");
+            }
+        }
+
+        Require(_state.Tables.Freeze().Equals(_header.Tables), "its tables do not match their hash");
+        RulesVersionTable.RequireSupported(_state.Tables, hasKeys: _header.EntryCount > 0);
+        byte[] history = Take(StateAnnex.HistoryBytes);
+        _historySum = BinaryPrimitives.ReadUInt128LittleEndian(history);
+        long lastChangeMs = BinaryPrimitives.ReadInt64LittleEndian(history.AsSpan(16));
+        Require(lastChangeMs >= 0 && lastChangeMs <= _header.ClusterTimeMs, "its last change has an impossible time");
+        if (lastChangeMs > 0)
+        {
+            // Without this, the imported state would pass for that of an earlier time.
+            _state.Clock.NoteDropped(lastChangeMs);
+        }
+    }
+
+    /// <summary>Adds a lease, which begins with its whole time to live.</summary>
+    public void AddLease(long id, long ttlMs)
+    {
+        Require(id != 0 && !HasLease(id) && KvLease.IsTtl(ttlMs), "a lease has an impossible id or time to live");
+        _state.Leases.Add(new KvLease(id, ttlMs, RenewedMs: 0, IsSingleKey: false));
+    }
+
+    /// <summary>True if the lease exists.</summary>
+    public bool HasLease(long id) => _state.Leases.Find(id) is not null;
+
+    /// <summary>Adds a user, with a new account number.</summary>
+    /// <param name="secret">See <see cref="AuthAccount.Secret"/>.</param>
+    public void AddUser(string name, string secret, IReadOnlyList<string> roles) =>
+        Add(new AuthAccount(name, IsToken: false, AuthAccount.ClusterNumber + 1 + Auth.Revision, secret, Auth.Revision + 1, ExpiresMs: 0, roles));
+
+    /// <summary>Adds a role without administrative permissions.</summary>
+    public void AddRole(string name, IReadOnlyList<KeyPermission> permissions) => Add(new AuthRole(name, permissions, AdminPermissions.None));
+
+    /// <summary>Turns authentication on.</summary>
+    public void EnableAuth() => _state.Auth.Change(isEnabled: true, [], []);
+
+    /// <summary>True if the key has been added.</summary>
+    public bool HasKey(ReadOnlySpan<byte> key) => _state.Versions.Find(key).IsLive;
+
+    /// <summary>Adds a key that has not been added yet, and copies its bytes. Its lease must exist.</summary>
+    public void AddKey(ReadOnlySpan<byte> keyAndValue, int keyBytes, long createRevision, long modRevision, long version, long lease)
+    {
+        if (keyBytes is 0 or > HardLimits.MaxKeyBytes || keyAndValue.Length - keyBytes > HardLimits.MaxValueBytes)
+        {
+            throw new FormatException(FormattableString.Invariant($"a key has {keyBytes} bytes and its value {keyAndValue.Length - keyBytes}, but RaftStore ")
+                + FormattableString.Invariant($"holds keys of 1 to {HardLimits.MaxKeyBytes} bytes and values of up to {HardLimits.MaxValueBytes}"));
+        }
+
+        Require(createRevision > 0 && createRevision <= modRevision && version is > 0 and <= BumpRevisionCommand.MaxRevision,
+            "a key has impossible revisions or an impossible version");
+        VersionMetadata stamp = WithAnnex(new VersionMetadata(createRevision, modRevision, version, lease, ClusterTimeMs: 0));
+        KvItemSpan item = new(keyAndValue, keyBytes, stamp);
+        KeyLookupResult was = _state.Versions.Find(item.Key);
+        Require(was.Newest is null && (_checksOnly ? lease == 0 || HasLease(lease) : _state.Leases.Move(item.Key, 0, lease)),
+            "a key is repeated, or its lease does not exist");
+        _state.Versions.Append(was, item.Key, _checksOnly ? [] : item.Value, stamp, isEvent: false);
+        _totals.Add(item, replacedBytes: 0);
+        (_totals.Keys, _lastModRevision) = (_totals.Keys + 1, Math.Max(_lastModRevision, modRevision));
+    }
+
+    /// <summary>Ends the import. With an annex, checks that the state is the one that was exported.</summary>
+    /// <param name="revision">The store's revision.</param>
+    /// <returns>The store, which the caller must dispose, and its description. With an annex, the state hash is that of the exported state with its history.
+    /// Without one, it is empty.</returns>
+    public (KvStore? Store, KvSnapshotInfo Facts) Complete(long revision)
+    {
+        Require(revision >= Math.Max(1, _lastModRevision) && (_header is not null || revision <= BumpRevisionCommand.MaxRevision),
+            "its revision is impossible, or above 2^52");
+        StateSummary? exported = _header is null ? null : _header with { VersionSum = unchecked(_totals.HashSum + _historySum) };
+        Require(exported is null || (exported.Revision == revision && exported.Hash() == _hash && _block.IsEmpty && _annex!().IsEmpty),
+            "its keys do not match the state hash that it records");
+        StateSummary summary = exported ?? _state.Summarize() with { AppliedIndex = 1 };
+        _state.Restore(summary with { Revision = revision, CompactedRevision = revision, DroppedRevision = revision, OwedTrims = 0 }, _totals);
+        _hasGivenStore = !_checksOnly;
+        return (_checksOnly ? null : new KvStore(_state), new KvSnapshotInfo(
+            revision, revision, summary.AppliedIndex, summary.ClusterTimeMs, _totals.Keys, _totals.Keys, _totals.StoredBytes, exported?.HashText() ?? ""));
+    }
+
+    /// <summary>Frees the keys, unless they belong to a completed store.</summary>
+    public void Dispose()
+    {
+        if (!_hasGivenStore)
+        {
+            _state.Versions.Dispose();
+        }
+    }
+
+    private static void Require(bool holds, string problem)
+    {
+        if (!holds)
+        {
+            throw new FormatException(problem);
+        }
+    }
+
+    private void Add(AuthRecord record)
+    {
+        if (AuthRecord.Read(record.ToRecord()) is null || Auth.Has(record) || Auth.Content.Count == AuthView.MaxRecords)
+        {
+            throw new FormatException($"'{record.Name[..Math.Min(record.Name.Length, AuthRecord.MaxPlainNameLength)]}' cannot be stored. "
+                + FormattableString.Invariant($"RaftStore holds {AuthView.MaxRecords} users and roles of {AuthRecord.MaxBytes >> 10} KiB each, with distinct ")
+                + FormattableString.Invariant($"names of 1 to {AuthRecord.MaxNameLength} characters. Change it in the source, and save that again"));
+        }
+
+        _state.Auth.Change(Auth.IsEnabled, [record], []);
+    }
+
+    private VersionMetadata WithAnnex(VersionMetadata stamp)
+    {
+        if (_header is null)
+        {
+            return stamp;
+        }
+
+        for (int i = 0; i < _stamp.Length; i++)
+        {
+            long zigzag = TakeVarint();
+            _stamp[i] = unchecked(_stamp[i] + ((zigzag >>> 1) ^ -(zigzag & 1)));
+        }
+
+        Require(_stamp is [>= 0 and <= int.MaxValue, >= 0, ..] and ([.., 0, 0] or [.., > 0 and <= Attribution.MaxTimeMs, >= Attribution.LeaseExpiry])
+            && _stamp[1] <= _header.ClusterTimeMs, "a key has an impossible time or author");
+        return stamp with { Ordinal = (int)_stamp[0], ClusterTimeMs = _stamp[1], Attribution = new Attribution(_stamp[2], _stamp[3]) };
+    }
+
+    private long TakeVarint()
+    {
+        long number = 0;
+        for (int shift = 0; shift < 64; shift += 7)
+        {
+            byte part = TakeUpTo(1)[0];
+            number |= (part & 0x7FL) << shift;
+            if (part < 0x80)
+            {
+                return number;
+            }
+        }
+
+        throw new FormatException("RaftStore's part holds a number that is too long");
+    }
+
+    private byte[] Take(int length)
+    {
+        // The buffer grows with the bytes that are there, because the length may be wrong.
+        ArrayBufferWriter<byte> bytes = new();
+        while (bytes.WrittenCount < length)
+        {
+            bytes.Write(TakeUpTo(length - bytes.WrittenCount));
+        }
+
+        return bytes.WrittenSpan.ToArray();
+    }
+
+    private ReadOnlySpan<byte> TakeUpTo(int length)
+    {
+        _block = _block.IsEmpty ? _annex!() : _block;
+        Require(!_block.IsEmpty, "RaftStore's part ends too early");
+        ReadOnlySpan<byte> taken = _block.Span[..Math.Min(length, _block.Length)];
+        _block = _block[taken.Length..];
+        return taken;
+    }
+}
