@@ -7,6 +7,9 @@
 #       violated, or if 1000 runs or more missed a coverage point
 #   scripts/simulate.sh --seed S
 #       prints what happens in one run; the last line is its trace hash
+#   scripts/simulate.sh --backups [--seeds N] [--first F]
+#   scripts/simulate.sh --backups --seed S
+#       the same for clusters that back up to a faulty bucket
 #   scripts/simulate.sh --speed
 #       measures the simulator itself, on one thread: three nodes, 100 operations
 #       per virtual second

@@ -235,6 +235,26 @@ public static class CoveragePoints
         "second process of a member refused",
     ];
 
+    /// <summary>The coverage points that a batch of runs with backups must reach.</summary>
+    public static IReadOnlyList<string> OfBackups { get; } =
+    [
+        "bucket damaged an object",
+        "bucket kept a partial upload",
+        "bucket lost an object",
+        "changes compacted before they were archived",
+        "listing ended early",
+        "listing hid an object",
+        "loss reported until it was repaired",
+        "newest state restored",
+        "node deleted an object",
+        "restore refused",
+        "restore refused as in doubt",
+        "revision restored",
+        "time restored",
+        "time restored after a wrong clock",
+        "upload completed after its timeout",
+    ];
+
     /// <summary>The coverage points that a batch of runs must reach. If the batch misses a coverage point, fault injection is not working as
     /// intended.</summary>
     public static IReadOnlyList<string> Expected { get; } =

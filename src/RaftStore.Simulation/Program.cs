@@ -14,7 +14,8 @@ switch (args)
 }
 
 Dictionary<string, ulong> numbers = [];
-for (int i = 0; i < args.Length; i += 2)
+bool hasBackups = args is ["--backups", ..];
+for (int i = hasBackups ? 1 : 0; i < args.Length; i += 2)
 {
     if (args[i] is not ("--seed" or "--seeds" or "--first"))
     {
@@ -36,13 +37,15 @@ for (int i = 0; i < args.Length; i += 2)
 
 if (numbers.TryGetValue("--seed", out ulong seed))
 {
-    return numbers.Count == 1 ? TracePrinter.Print(seed, Console.Out) : Refuse("--seed is for a single run");
+    return numbers.Count > 1 ? Refuse("--seed is for a single run")
+        : hasBackups ? TracePrinter.PrintBackups(seed, Console.Out) : TracePrinter.Print(seed, Console.Out);
 }
 
 ulong runs = numbers.GetValueOrDefault("--seeds", DefaultRuns);
-return runs > 0
-    ? SeedBatchRunner.Run(numbers.GetValueOrDefault("--first", 1UL), runs, Console.Out, Console.Error, "scripts/simulate.sh --seed")
-    : Refuse("--seeds must be at least 1");
+ulong first = numbers.GetValueOrDefault("--first", 1UL);
+return runs == 0 ? Refuse("--seeds must be at least 1")
+    : hasBackups ? SeedBatchRunner.RunBackups(first, runs, Console.Out, Console.Error, "scripts/simulate.sh --backups --seed")
+    : SeedBatchRunner.Run(first, runs, Console.Out, Console.Error, "scripts/simulate.sh --seed");
 
 static int Refuse(string why)
 {

@@ -17,8 +17,16 @@ public static class SeedBatchRunner
     public static int Run(ulong first, ulong count, TextWriter output, TextWriter progress, string replay, CancellationToken cancellationToken = default)
         => Run(first, count, output, progress, replay, seed => Simulator.Run(seed), cancellationToken);
 
+    /// <summary>Runs a batch of <see cref="Simulator.RunBackups"/>, with the same report and result.</summary>
+    internal static int RunBackups(ulong first, ulong count, TextWriter output, TextWriter progress, string replay)
+        => Run(first, count, output, progress, replay, seed => Simulator.RunBackups(seed), CoveragePoints.OfBackups, CancellationToken.None);
+
     internal static int Run(
         ulong first, ulong count, TextWriter output, TextWriter progress, string replay, Func<ulong, SimulationResult> run, CancellationToken cancellationToken)
+        => Run(first, count, output, progress, replay, run, CoveragePoints.Expected, cancellationToken);
+
+    private static int Run(ulong first, ulong count, TextWriter output, TextWriter progress, string replay, Func<ulong, SimulationResult> run,
+        IReadOnlyList<string> expected, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(first, (ulong)long.MaxValue);
         ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(count, (ulong)long.MaxValue - first);
@@ -65,7 +73,7 @@ public static class SeedBatchRunner
             output.WriteLine($"replay: {replay} {seed}");
         }
 
-        string[] missing = count < CoveragePoints.MinSeeds ? [] : [.. CoveragePoints.Expected.Where(coveragePoint => !hits.ContainsKey(coveragePoint))];
+        string[] missing = count < CoveragePoints.MinSeeds ? [] : [.. expected.Where(coveragePoint => !hits.ContainsKey(coveragePoint))];
         foreach (string coveragePoint in missing)
         {
             output.WriteLine($"never occurred, although a fault exists to cause it: {coveragePoint}");

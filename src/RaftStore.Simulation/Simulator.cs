@@ -1,3 +1,4 @@
+using RaftStore.Simulation.Archiving;
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Deployment;
 using RaftStore.Simulation.Machines;
@@ -65,6 +66,25 @@ public static class Simulator
         return new SimulationResult(seed, world.Trace.Hash, profile, world.Counts, world.Coverage.Hits, world.Events.NowMs,
             failure)
         { BrokenRule = broken };
+    }
+
+    /// <summary>Runs a seed's cluster with automatic backups, to its end or to the first broken rule. It shares no events with the seed's usual run.</summary>
+    /// <param name="listener">Receives each line of the trace as it happens, on any thread but one at a time.</param>
+    public static SimulationResult RunBackups(ulong seed, Action<string>? listener = null)
+    {
+        using BackupRun world = new(seed, listener);
+        (string? broken, string? failure) = (null, null);
+        try
+        {
+            world.Run();
+        }
+        catch (Exception exception)
+        {
+            broken = $"at {world.Events.NowUs / 1000.0:F3} ms: {exception.Message}";
+            failure = Describe(world, broken, exception);
+        }
+
+        return new(seed, world.Trace.Hash, world.Profile, new WorkloadCounts(), world.Coverage.Hits, world.Events.NowMs, failure) { BrokenRule = broken };
     }
 
     private static string Describe(SimulatedWorld world, string broken, Exception exception)

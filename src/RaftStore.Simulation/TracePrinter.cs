@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
+using RaftStore.Simulation.Archiving;
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
@@ -15,6 +16,10 @@ public static class TracePrinter
     public static int Print(ulong seed, TextWriter output)
         => Print(seed, FaultProfile.Of(seed), output, (profile, listener) => Simulator.Run(seed, profile, listener: listener));
 
+    /// <summary>Prints a run of <see cref="Simulator.RunBackups"/> in the same way.</summary>
+    internal static int PrintBackups(ulong seed, TextWriter output)
+        => Print(seed, BackupRun.ProfileOf(seed), output, (_, listener) => Simulator.RunBackups(seed, listener));
+
     internal static int Print(ulong seed, FaultProfile profile, TextWriter output, Func<FaultProfile, Action<string>, SimulationResult> run)
     {
         output.WriteLine(
@@ -24,10 +29,14 @@ public static class TracePrinter
         output.WriteLine($"faults and sizes: {Describe(profile)}");
         SimulationResult result = run(profile, output.WriteLine);
         WorkloadCounts counts = result.Counts;
-        output.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
-            $"clients: {counts.WritesApplied} writes applied, {counts.WritesNotApplied} not applied, {counts.WritesUnknown} with an unknown outcome; "
-                + $"{counts.ReadsCompleted} reads served, {counts.ReadsRefused} refused"));
+        if (counts.Total > 0)
+        {
+            output.WriteLine(string.Create(
+                CultureInfo.InvariantCulture,
+                $"clients: {counts.WritesApplied} writes applied, {counts.WritesNotApplied} not applied, {counts.WritesUnknown} with an unknown outcome; "
+                    + $"{counts.ReadsCompleted} reads served, {counts.ReadsRefused} refused"));
+        }
+
         output.WriteLine(result.BrokenRule is null
             ? string.Create(CultureInfo.InvariantCulture, $"every rule held for {result.VirtualMs / 1000.0:F1} virtual seconds")
             : $"FAILED: {result.BrokenRule}");

@@ -163,24 +163,34 @@ internal sealed record ServerSettings(FlagSet Flags)
     public long KeptLogBytes { get; init; } = Flags.Size("log-retention-size", GiB, 0, TiB,
         "How much log a leader keeps for members that are behind. A member that needs more gets a snapshot.");
 
-    public string? BackupTarget { get; } = Flags.Text("backup-to", "DIR|s3://BUCKET/PREFIX",
+    public string? BackupTarget { get; init; } = Flags.Text("backup-to", "DIR|s3://BUCKET/PREFIX",
         "Takes backups and archives changes to this directory or bucket; see kvctl backup. Give all nodes the same --backup flags. Credentials for S3 come "
         + "from the AWS_* variables.");
 
-    public int BackupIntervalMs { get; } = Flags.Duration("backup-interval", Hour, Second, 500 * Hour, "The time between two full backups.");
+    public int BackupIntervalMs { get; init; } = Flags.Duration("backup-interval", Hour, Second, 500 * Hour, "The time between two full backups.");
 
-    public int BackupArchiveIntervalMs { get; } = Flags.Duration("backup-archive-interval", 5 * Second, 100, Hour,
+    public int BackupArchiveIntervalMs { get; init; } = Flags.Duration("backup-archive-interval", 5 * Second, 100, Hour,
         "How often new changes are archived. If all nodes are destroyed, the changes of about this period are lost.");
 
-    public int BackupsKept { get; } = Flags.Number("backup-keep", 24, 1, 10_000,
-        "How many verified backups to keep, with all changes since the oldest of them.");
+    public int BackupsKept { get; init; } = Flags.Number("backup-keep", 24, 1, 10_000,
+        "How many of the newest verified backups to keep, with all changes since the oldest of them.");
+
+    public int HourlyBackupsKept { get; } = Flags.Number("backup-keep-hourly", 24, 0, 10_000,
+        "Also keeps the last backup of each hour, for this many hours that have a backup.");
+
+    public int DailyBackupsKept { get; } = Flags.Number("backup-keep-daily", 7, 0, 10_000,
+        "Also keeps the last backup of each day in UTC, for this many days that have a backup.");
+
+    public int WeeklyBackupsKept { get; } = Flags.Number("backup-keep-weekly", 4, 0, 10_000,
+        "Also keeps the last backup of each week from Monday to Sunday, for this many weeks that have a backup.");
 
     public string? BackupKeyFile { get; } = Flags.Text("backup-key-file", "FILE",
-        "Encrypts backups with the first key in this file. Create a key with: openssl rand -hex 32. Without the key, no backup can be restored.");
+        "Encrypts backups with the first key in this file: 32 bytes in hexadecimal or base64. Create a key with: openssl rand -hex 32. "
+        + "Without the key, no backup can be restored.");
 
     public string? BackupS3Endpoint { get; } = Flags.Text("backup-s3-endpoint", "URL", "The URL of an S3-compatible server for --backup-to.", "Amazon S3");
 
-    public long BackupBytesPerSecond { get; } = Flags.Size("backup-rate", 16 * MiB, 64 * KiB, TiB,
+    public long BackupBytesPerSecond { get; init; } = Flags.Size("backup-rate", 16 * MiB, 64 * KiB, TiB,
         "Bytes per second at which a full backup is written and read back. Changes are archived at up to four times this rate.");
 
     public int QueueDelayTargetMs { get; init; } = Flags.Duration("queue-delay-target", 20, 1, Minute,
