@@ -1,16 +1,14 @@
 using System.Buffers;
-using Amazon;
+using System.Net;
+using System.Security.Cryptography;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
 
 namespace RaftStore.Backup;
 
-/// <summary>A prefix in a bucket of Amazon S3 or of a compatible server. The AWS SDK finds the credentials, usually in the <c>AWS_*</c> variables.</summary>
-/// <param name="prefix">The prefix in the bucket, which must be empty or end with a slash.</param>
-/// <param name="endpoint">The server's URL; null for Amazon S3.</param>
-/// <param name="cancellation">Cancels all requests.</param>
-internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, CancellationToken cancellation) : BackupTarget
+/// <summary>A prefix in a bucket of Amazon S3 or of a compatible server. Credentials, the region and the CAs come from the <c>AWS_*</c> variables.</summary>
+public sealed class S3Target : BackupTarget
 {
     /// <summary>The initial part size. An upload buffers one part in memory. S3 requires parts of at least 5 MiB.</summary>
     private const int PartBytes = 8 << 20;
@@ -22,20 +20,52 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
     /// <summary>How many bytes each range request downloads.</summary>
     private const int WindowBytes = 4 << 20;
 
-    /// <summary>The timeout of a request, including retries. To upload an 8 MiB part within this timeout, the link must carry about 300 KiB/s.</summary>
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+    /// <summary>How many bytes the first request downloads. The manifest and most change files fit, and a look at a large file stays cheap.</summary>
+    private const int FirstWindowBytes = 256 << 10;
 
+    private readonly string _bucket, _prefix;
+    private readonly Uri? _endpoint;
+    private readonly DateTime? _versionAt;
+    private readonly AwsConnection _aws;
+
+    // The version of each object that List has returned, by key. Empty without _versionAt.
+    private readonly Dictionary<string, string> _versions = [];
     private AmazonS3Client? _client;
 
+    /// <summary>Sends no request.</summary>
+    /// <param name="prefix">The prefix in the bucket, which must be empty or end with a slash.</param>
+    /// <param name="endpoint">The server's URL; null for Amazon S3.</param>
+    /// <param name="cancellation">Cancels all requests.</param>
+    /// <param name="versionAt">Read the last version of each object that was written up to this UTC time, even if a delete marker hides it. Null to read the
+    /// current objects.</param>
+    /// <param name="environment">Looks up variables; null for the process's. The AWS SDK always reads an access key from the process's variables.</param>
+    /// <exception cref="BackupException"><c>AWS_CA_BUNDLE</c> is not valid.</exception>
+    public S3Target(string bucket, string prefix, Uri? endpoint, CancellationToken cancellation, DateTime? versionAt = null,
+        Func<string, string?>? environment = null)
+    {
+        (_bucket, _prefix, _endpoint, _versionAt) = (bucket, prefix, endpoint, versionAt);
+        _aws = new AwsConnection(environment ?? Environment.GetEnvironmentVariable, cancellation);
+        _ = _aws.LoadAuthorities(BackupError.InvalidArgument);
+    }
+
     /// <summary>The S3 client is created on first use, because its search for credentials may block or fail.</summary>
-    private AmazonS3Client Client => _client ??= new AmazonS3Client(CreateConfig(endpoint));
+    private AmazonS3Client Client => _client ??= CreateClient();
 
+    /// <inheritdoc/>
     public override IEnumerable<string> ListFolders() =>
-        Pages(prefix, after: null).SelectMany(page => page.CommonPrefixes ?? []).Select(folder => folder[prefix.Length..].TrimEnd('/'));
+        (_versionAt is null ? Pages(_prefix, after: null).Select(page => page.CommonPrefixes) : VersionPages(_prefix).Select(page => page.CommonPrefixes))
+            .SelectMany(folders => folders ?? []).Select(folder => folder[_prefix.Length..].TrimEnd('/')).Distinct();
 
+    /// <inheritdoc/>
     public override IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before)
     {
-        string start = $"{prefix}{folder}/";
+        string start = $"{_prefix}{folder}/";
+        if (_versionAt is not null)
+        {
+            List<S3ObjectVersion> versions = [.. Versions(start)];
+            versions.ForEach(version => _versions[version.Key] = version.VersionId);
+            return versions.Select(version => (Name: version.Key[start.Length..], version.Size ?? 0)).Where(file => IsBetween(file.Name, after, before));
+        }
 
         // rclone's S3 server sorts by time, not by name, and ignores a listing's start key unless an object has that key. Because names may be out of order,
         // keep listing until a whole page of names is past the upper bound.
@@ -45,51 +75,44 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
             .SelectMany(page => page).Where(file => IsBetween(file.Name, after, before));
     }
 
+    /// <inheritdoc/>
     public override void Write(string path, Action<SnapshotSink> write)
     {
-        using S3Upload upload = new(this, prefix + path);
+        using S3Upload upload = new(this, _prefix + path);
         write(upload.Append);
         upload.Complete();
     }
 
-    public override IReadableFile Open(string path) =>
-        new S3Download(this, prefix + path, Send(token => Client.GetObjectMetadataAsync(bucket, prefix + path, token)).ContentLength);
+    /// <inheritdoc/>
+    public override IReadableFile Open(string path)
+    {
+        string key = _prefix + path;
+        string? version = _versionAt is null ? null : _versions.GetValueOrDefault(key) ?? Versions(key).FirstOrDefault(found => found.Key == key)?.VersionId
+            ?? throw new BackupException(BackupError.NotFound, $"S3 bucket {_bucket}: {key} has no version from that time or earlier");
+        return new S3Download(this, key, version);
+    }
 
-    public override void Delete(string path) => Send(token => Client.DeleteObjectAsync(bucket, prefix + path, token));
+    /// <inheritdoc/>
+    public override void Delete(string path) => Send(token => Client.DeleteObjectAsync(_bucket, _prefix + path, token));
 
+    /// <inheritdoc/>
     public override void Dispose() => _client?.Dispose();
 
-    private string Bucket => bucket;
-
-    private static AmazonS3Config CreateConfig(Uri? endpoint)
+    private AmazonS3Client CreateClient()
     {
-        string region = Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION") ?? "us-east-1";
-        AmazonS3Config config = new()
-        {
-            // By default the SDK appends checksums to an upload, and some S3 servers store them as part of the file. The SDK's checksums are unnecessary,
-            // because backup files have their own.
-            RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
-            ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
-            MaxErrorRetry = 2,
-            HttpClientFactory = new S3HttpClientFactory(),
-        };
-        if ((endpoint?.AbsoluteUri ?? Variable("AWS_ENDPOINT_URL_S3") ?? Variable("AWS_ENDPOINT_URL")) is { } url)
-        {
-            (config.ServiceURL, config.AuthenticationRegion, config.ForcePathStyle) = (url, region, true);
-        }
-        else
-        {
-            config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
-        }
+        string? url = _endpoint?.AbsoluteUri ?? _aws.Variable("AWS_ENDPOINT_URL_S3") ?? _aws.Variable("AWS_ENDPOINT_URL");
+        AmazonS3Config config = _aws.Configure(new AmazonS3Config(), url);
+        config.ForcePathStyle = url is not null;
 
-        return config;
-
-        static string? Variable(string name) => Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
+        // By default the SDK appends checksums to an upload, and some S3 servers store them as part of the file. Uploads have Content-MD5 instead.
+        config.RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED;
+        config.ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED;
+        return WebIdentityCredentials.Find(_aws) is { } identity ? new AmazonS3Client(identity, config) : new AmazonS3Client(config);
     }
 
     private IEnumerable<ListObjectsV2Response> Pages(string start, string? after)
     {
-        ListObjectsV2Request request = new() { BucketName = bucket, Prefix = start, Delimiter = "/", StartAfter = after };
+        ListObjectsV2Request request = new() { BucketName = _bucket, Prefix = start, Delimiter = "/", StartAfter = after };
         do
         {
             ListObjectsV2Response page = Send(token => Client.ListObjectsV2Async(request, token));
@@ -99,29 +122,34 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
         while (request.ContinuationToken is not null);
     }
 
-    /// <summary>Runs a request, and blocks until it ends.</summary>
+    /// <summary>The version to read of each object. S3 lists an object's versions from the newest to the oldest.</summary>
+    private IEnumerable<S3ObjectVersion> Versions(string start) => VersionPages(start).SelectMany(page => page.Versions ?? [])
+        .Where(version => version.IsDeleteMarker != true && version.LastModified?.ToUniversalTime() <= _versionAt).DistinctBy(version => version.Key);
+
+    private IEnumerable<ListVersionsResponse> VersionPages(string start)
+    {
+        ListVersionsRequest request = new() { BucketName = _bucket, Prefix = start, Delimiter = "/" };
+        do
+        {
+            ListVersionsResponse page = Send(token => Client.ListVersionsAsync(request, token));
+            yield return page;
+            (request.KeyMarker, request.VersionIdMarker) = (page.IsTruncated == true ? page.NextKeyMarker : null, page.NextVersionIdMarker);
+        }
+        while (!string.IsNullOrEmpty(request.KeyMarker));
+    }
+
     private T Send<T>(Func<CancellationToken, Task<T>> request)
     {
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        deadline.CancelAfter(Timeout);
         try
         {
-#pragma warning disable VSTHRD002 // The SDK has no blocking calls, and the callers run on their own threads.
-            return request(deadline.Token).GetAwaiter().GetResult();
-#pragma warning restore VSTHRD002
+            return _aws.Send($"S3 bucket {_bucket}", request);
         }
-        catch (Exception failure) when (!cancellation.IsCancellationRequested)
+        catch (BackupException failure) when (failure.InnerException is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError })
         {
-            string reason = failure switch
-            {
-                OperationCanceledException => string.Create(CultureInfo.InvariantCulture, $"no response within {Timeout.TotalSeconds} s"),
-                AmazonServiceException { StatusCode: > 0 } refusal => $"{refusal.StatusCode:D} {refusal.ErrorCode}: {refusal.Message}",
-                AmazonClientException when failure.Message.Contains("credentials", StringComparison.OrdinalIgnoreCase) =>
-                    "no credentials were found. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
-                _ => failure.Message,
-            };
-            BackupError error = failure is AmazonServiceException { ErrorCode: "NoSuchKey" or "NotFound" } ? BackupError.NotFound : BackupError.Unavailable;
-            throw new BackupException(error, $"S3 bucket {bucket}: {reason.ReplaceLineEndings(" ").TrimEnd('.', ' ')}", failure);
+            // The next client reads AWS_CA_BUNDLE again, so a new CA needs no restart.
+            _client?.Dispose();
+            _client = null;
+            throw;
         }
     }
 
@@ -153,14 +181,14 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
         {
             if (_uploadId is null)
             {
-                target.Send(token => target.Client.PutObjectAsync(
-                    new PutObjectRequest { BucketName = target.Bucket, Key = key, InputStream = Body(), UseChunkEncoding = false }, token));
+                PutObjectRequest whole = new() { BucketName = target._bucket, Key = key, InputStream = Body(), MD5Digest = Md5(), UseChunkEncoding = false };
+                target.Send(token => target.Client.PutObjectAsync(whole, token));
                 return;
             }
 
             SendPart();
             target.Send(token => target.Client.CompleteMultipartUploadAsync(
-                new CompleteMultipartUploadRequest { BucketName = target.Bucket, Key = key, UploadId = _uploadId, PartETags = _parts }, token));
+                new CompleteMultipartUploadRequest { BucketName = target._bucket, Key = key, UploadId = _uploadId, PartETags = _parts }, token));
             _uploadId = null;
         }
 
@@ -170,7 +198,7 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
             ArrayPool<byte>.Shared.Return(_buffer);
             try
             {
-                _ = _uploadId is null ? null : target.Send(token => target.Client.AbortMultipartUploadAsync(target.Bucket, key, _uploadId, token));
+                _ = _uploadId is null ? null : target.Send(token => target.Client.AbortMultipartUploadAsync(target._bucket, key, _uploadId, token));
             }
             catch (BackupException)
             {
@@ -180,16 +208,21 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
 
         private MemoryStream Body() => new(_buffer, 0, _count, writable: false);
 
+#pragma warning disable CA5351 // Amazon S3 refuses an upload without a checksum if the bucket has Object Lock. MD5 is the checksum that all servers know.
+        private string Md5() => Convert.ToBase64String(MD5.HashData(_buffer.AsSpan(0, _count)));
+#pragma warning restore CA5351
+
         private void SendPart()
         {
-            _uploadId ??= target.Send(token => target.Client.InitiateMultipartUploadAsync(target.Bucket, key, token)).UploadId;
+            _uploadId ??= target.Send(token => target.Client.InitiateMultipartUploadAsync(target._bucket, key, token)).UploadId;
             UploadPartRequest part = new()
             {
-                BucketName = target.Bucket,
+                BucketName = target._bucket,
                 Key = key,
                 UploadId = _uploadId,
                 PartNumber = _parts.Count + 1,
                 InputStream = Body(),
+                MD5Digest = Md5(),
                 UseChunkEncoding = false,
             };
             _parts.Add(new PartETag(_parts.Count + 1, target.Send(token => target.Client.UploadPartAsync(part, token)).ETag));
@@ -203,21 +236,47 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
     }
 
     /// <summary>Reads an object one range at a time, so that no connection stays open while the reader pauses.</summary>
-    private sealed class S3Download(S3Target target, string key, long lengthBytes) : IReadableFile
+    private sealed class S3Download : IReadableFile
     {
+        private readonly S3Target _target;
+        private readonly GetObjectRequest _request;
+        private readonly string? _etag;
         private byte[]? _window = ArrayPool<byte>.Shared.Rent(WindowBytes);
-        private long _start = -1;
+        private (long Start, int Count) _loaded;
 
-        public long LengthBytes => lengthBytes;
+        public S3Download(S3Target target, string key, string? version)
+        {
+            (_target, _request) = (target, new GetObjectRequest { BucketName = target._bucket, Key = key, VersionId = version });
+            try
+            {
+                // The length and the first bytes come from one response, so they belong together even if the object is being replaced.
+                using GetObjectResponse first = Get(start: 0, FirstWindowBytes);
+                _etag = first.ETag;
+                LengthBytes = first.ContentRange?.Split('/') is [_, string total] && long.TryParse(total, CultureInfo.InvariantCulture, out long bytes)
+                    ? bytes : first.ContentLength;
+                Load(first, start: 0, (int)Math.Min(FirstWindowBytes, LengthBytes));
+            }
+            catch (BackupException empty) when (empty.InnerException is AmazonS3Exception { StatusCode: HttpStatusCode.RequestedRangeNotSatisfiable })
+            {
+                // An empty object has no first byte.
+            }
+            catch (BackupException)
+            {
+                Dispose();
+                throw;
+            }
+        }
+
+        public long LengthBytes { get; }
 
         public int Read(long offsetBytes, Span<byte> into)
         {
-            int total = (int)Math.Clamp(lengthBytes - offsetBytes, 0, into.Length);
+            int total = (int)Math.Clamp(LengthBytes - offsetBytes, 0, into.Length);
             for (int done = 0; done < total;)
             {
-                int within = (int)((offsetBytes + done) % WindowBytes);
-                int count = Math.Min(total - done, WindowBytes - within);
-                Fetch(offsetBytes + done - within).Slice(within, count).CopyTo(into[done..]);
+                ReadOnlySpan<byte> rest = Fetch(offsetBytes + done);
+                int count = Math.Min(total - done, rest.Length);
+                rest[..count].CopyTo(into[done..]);
                 done += count;
             }
 
@@ -232,21 +291,39 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
             }
         }
 
-        private ReadOnlySpan<byte> Fetch(long start)
+        /// <summary>The bytes from an offset to the end of its window.</summary>
+        private ReadOnlySpan<byte> Fetch(long offset)
         {
-            if (start != _start)
+            if (offset < _loaded.Start || offset >= _loaded.Start + _loaded.Count)
             {
-                (_start, int count) = (-1, (int)Math.Min(WindowBytes, lengthBytes - start));
-                GetObjectRequest request = new() { BucketName = target.Bucket, Key = key, ByteRange = new ByteRange(start, start + count - 1) };
-                using GetObjectResponse response = target.Send(token => target.Client.GetObjectAsync(request, token));
-                _start = target.Send(async token =>
+                long start = offset - (offset % WindowBytes);
+                int count = (int)Math.Min(WindowBytes, LengthBytes - start);
+                using GetObjectResponse response = Get(start, count);
+                if (response.ETag != _etag)
                 {
-                    await response.ResponseStream.ReadExactlyAsync(_window.AsMemory(0, count), token);
-                    return start;
-                });
+                    throw new BackupException(BackupError.Unavailable, $"S3 bucket {_target._bucket}: {_request.Key} was replaced during the read. Try again");
+                }
+
+                Load(response, start, count);
             }
 
-            return _window;
+            return _window.AsSpan((int)(offset - _loaded.Start).._loaded.Count);
+        }
+
+        private GetObjectResponse Get(long start, int count)
+        {
+            _request.ByteRange = new ByteRange(start, start + count - 1);
+            return _target.Send(token => _target.Client.GetObjectAsync(_request, token));
+        }
+
+        private void Load(GetObjectResponse response, long start, int count)
+        {
+            _loaded = default;
+            _loaded = _target.Send(async token =>
+            {
+                await response.ResponseStream.ReadExactlyAsync(_window.AsMemory(0, count), token);
+                return (start, count);
+            });
         }
     }
 }

@@ -62,11 +62,24 @@ leaderZones: []
 backup:
   # s3://BUCKET/PREFIX, or an absolute path at which claimName is mounted. Empty means no backups.
   to: ""
-  # The values of --backup-interval and --backup-keep. Default: the server's defaults.
+  # The values of --backup-interval, --backup-keep, --backup-keep-hourly and so on. Default: the server's defaults.
   interval: ""
   keep: ""
+  keepHourly: ""
+  keepDaily: ""
+  keepWeekly: ""
   # The URL of an S3 service other than AWS.
   s3Endpoint: ""
+  # The bucket's region. Default: AWS_REGION from credentialsSecret, or else us-east-1.
+  region: ""
+  # A secret whose key "ca.crt" holds the CAs of the S3 service and of STS. Empty means the public CAs.
+  caSecret: ""
+  # Instead of an access key: the role to assume with a token of serviceAccountName (web identity, or IRSA).
+  roleArn: ""
+  # The audience of that token. Default: sts.amazonaws.com.
+  tokenAudience: ""
+  # The URL of an STS service other than AWS. For MinIO, the same as s3Endpoint.
+  stsEndpoint: ""
   # A secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and any other AWS_* variables.
   credentialsSecret: ""
   # A secret whose key "key" holds the encryption key. Empty means no encryption.
@@ -102,7 +115,7 @@ allowedHosts: []
 extraArgs: []
 extraEnv: []
 
-# An existing service account. Backups cannot use its IAM role (IRSA): see docs/backups.md.
+# An existing service account. backup.roleArn needs one.
 serviceAccountName: ""
 podAnnotations: {}
 podLabels: {}

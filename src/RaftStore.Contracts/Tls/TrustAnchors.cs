@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.Contracts.Tls;
@@ -31,9 +32,14 @@ public static class TrustAnchors
         options.CertificateChainPolicy = PolicyFor(authorities);
         if (authorities.Any(authority => authority.Subject != authority.Issuer))
         {
-            // Set a validation callback only if an intermediate CA is trusted: with a callback, TLS errors no longer say why validation failed.
+            // Only an intermediate CA needs a callback. It throws, because after a plain "false" the TLS error would not say why validation failed.
             options.RemoteCertificateValidationCallback = (_, _, chain, errors)
-                => (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) == SslPolicyErrors.None && FaultsOf(chain) == X509ChainStatusFlags.NoError;
+                => (errors & ~SslPolicyErrors.RemoteCertificateChainErrors, FaultsOf(chain)) switch
+                {
+                    (SslPolicyErrors.None, X509ChainStatusFlags.NoError) => true,
+                    (SslPolicyErrors.None, var faults) => throw new AuthenticationException($"The remote certificate's chain is invalid: {faults}"),
+                    (var others, _) => throw new AuthenticationException($"The remote certificate is invalid: {others}"),
+                };
         }
     }
 

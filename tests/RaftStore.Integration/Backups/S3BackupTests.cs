@@ -3,8 +3,11 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
+using System.Text.RegularExpressions;
+using RaftStore.Backup;
 using RaftStore.Client;
 using RaftStore.Contracts;
+using RaftStore.Storage.Files;
 
 namespace RaftStore.Integration.Backups;
 
@@ -13,19 +16,24 @@ public sealed class S3BackupTests : IDisposable
 {
     private const string Target = $"s3://{S3Server.Bucket}/prod/east";
 
+    /// <summary>Without these flags, a test that runs across a full hour would keep one more backup.</summary>
+    private static readonly string[] OnlyTheNewest = ["--backup-keep-hourly", "0", "--backup-keep-daily", "0", "--backup-keep-weekly", "0"];
+
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-restore-");
 
     public void Dispose() => _directory.Delete(recursive: true);
 
     [Theory]
+    [InlineData("minio")]
     [InlineData("weed")]
+    [InlineData("garage")]
     [InlineData("rclone")]
     public async Task Restore_PrefixDeletedAndAllNodesDestroyed_GivesTheKeysBeforeTheMistake(string program)
     {
         using S3Server s3 = new(program);
         await s3.StartAsync();
         string key = await KeyFileAsync();
-        string[] flags = [.. Flags(s3), "--backup-key-file", key, "--backup-keep", "2", "--backup-interval", "10s"];
+        string[] flags = [.. Flags(s3), .. OnlyTheNewest, "--backup-key-file", key, "--backup-keep", "2", "--backup-interval", "10s"];
         using TestCluster cluster = await TestCluster.StartAsync(3, flags);
         using RaftStoreClient client = Connect(cluster.Nodes);
 
@@ -202,7 +210,7 @@ public sealed class S3BackupTests : IDisposable
             await s3.StartAsync();
             string[] source = kind == "s3" ? [Target, "--s3-endpoint", s3.Endpoint] : [s3.BucketPath];
             string[] flags = kind == "s3" ? Flags(s3) : ["--backup-to", s3.BucketPath, "--backup-archive-interval", "200ms"];
-            using TestCluster cluster = await TestCluster.StartAsync(3, [.. flags, "--backup-interval", "2s", "--backup-keep", "1"]);
+            using TestCluster cluster = await TestCluster.StartAsync(3, [.. flags, .. OnlyTheNewest, "--backup-interval", "2s", "--backup-keep", "1"]);
             using RaftStoreClient client = Connect(cluster.Nodes);
             await StatusAsync(cluster, client, status => status.Backups.Count > 0);
 
@@ -224,6 +232,7 @@ public sealed class S3BackupTests : IDisposable
     }
 
     [Theory]
+    [InlineData("minio")]
     [InlineData("weed")]
     [InlineData("rclone")]
     public async Task List_WrongCredentials_SaysWhatTheServerRefused(string program)
@@ -237,6 +246,135 @@ public sealed class S3BackupTests : IDisposable
         Assert.Contains("403 SignatureDoesNotMatch", output, StringComparison.Ordinal);
         Assert.Equal(4, code);
     }
+
+    // SeaweedFS 4.18 counts deleted objects against a page of a listing, and then says that the listing is complete.
+    [Theory]
+    [InlineData("changes")]
+    [InlineData("snapshots")]
+    public async Task Restore_DeleteMarkersEndTheListingEarly_GivesEveryArchivedKey(string folder)
+    {
+        using S3Server s3 = new("weed");
+        await s3.StartAsync();
+        await s3.EnableVersioningAsync();
+        using TestCluster cluster = await TestCluster.StartAsync(1, Flags(s3));
+        using RaftStoreClient client = Connect(cluster.Nodes);
+        await StatusAsync(cluster, client, status => status.Backups.Count > 0);
+        string id = (await client.Maintenance.ClusterAsync()).ClusterId!;
+        await s3.CreateAsync($"prod/east/{id}/{folder}/0000000000000000-[0001-1100]");
+        await s3.DeleteAsync($"prod/east/{id}/{folder}/0000000000000000-[0001-1100]");
+        for (int i = 0; i < 5; i++)
+        {
+            long revision = await PutAsync(client, $"{i}/", count: 2);
+            await StatusAsync(cluster, client, status => status.ArchivedRevision >= revision && status.LastError is null);
+        }
+
+        cluster.Nodes[0].Kill();
+
+        using S3Target bucket = Open(s3);
+        Assert.Empty(bucket.List($"{id}/{folder}", "", "z"));
+        string[] source = [Target, "--s3-endpoint", s3.Endpoint];
+        Assert.Contains("restorable: revisions 1 to 11,", await KvctlAsync(["verify", .. source]), StringComparison.Ordinal);
+        Assert.Contains(": 10 keys", await KvctlAsync(["restore", .. source, "--data", $"{_directory}/data"]), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("minio")]
+    [InlineData("weed")]
+    public async Task Restore_LockedObjectsDeletedThenOverwritten_ReadsTheirVersions(string program)
+    {
+        using S3Server s3 = new(program) { IsLocked = true };
+        await s3.StartAsync();
+        using TestCluster cluster = await TestCluster.StartAsync(1, Flags(s3));
+        using RaftStoreClient client = Connect(cluster.Nodes);
+        await StatusAsync(cluster, client, status => status.Backups.Count > 0);
+        string id = (await client.Maintenance.ClusterAsync()).ClusterId!;
+        long last = await PutAsync(client, "kept/", count: 10, valueBytes: 100_000);
+        await StatusAsync(cluster, client, status => status.ArchivedRevision >= last);
+        cluster.Nodes[0].Kill();
+        using S3Target bucket = Open(s3);
+        string[] paths = [$"{id}/manifest", .. Paths("snapshots"), .. Paths("changes")], source = [Target, "--s3-endpoint", s3.Endpoint];
+
+        Array.ForEach(paths, bucket.Delete);
+        Assert.Contains("--s3-version-at", (await Programs.TryRunAsync([.. Programs.Kvctl, "backup", "list", .. source])).Output, StringComparison.Ordinal);
+        Assert.Contains($"revisions 1 to {last},", await KvctlAsync(["verify", .. source, "--s3-version-at", "now"]), StringComparison.Ordinal);
+
+        // A server may round the time of a version down to a second.
+        string before = DateTime.UtcNow.ToString("O", CultureInfo.InvariantCulture);
+        await Eventually.PassAsync(TimeSpan.FromSeconds(1.5));
+        Array.ForEach(paths, path => bucket.Write(path, sink => sink("ransom"u8)));
+        Assert.NotEqual(0, (await Programs.TryRunAsync([.. Programs.Kvctl, "backup", "verify", .. source])).Code);
+        Assert.Contains(": 10 keys", await KvctlAsync(["restore", .. source, "--s3-version-at", before, "--data", $"{_directory}/data"]),
+            StringComparison.Ordinal);
+
+        IEnumerable<string> Paths(string folder) => bucket.List($"{id}/{folder}", "", "z").Select(file => $"{id}/{folder}/{file.Name}");
+    }
+
+    [Theory]
+    [InlineData("minio")]
+    [InlineData("weed")]
+    public async Task List_MoreVersionsThanOnePageHolds_GivesEachObjectOnce(string program)
+    {
+        using S3Server s3 = new(program);
+        await s3.StartAsync();
+        await s3.EnableVersioningAsync();
+        await s3.CreateAsync("prod/east/a/b/[001-550]");
+        await s3.DeleteAsync("prod/east/a/b/[001-550]");
+
+        using S3Target versions = Open(s3, DateTime.MaxValue);
+
+        Assert.Equal(550, versions.List("a/b", "", "z").Count());
+    }
+
+    [Theory]
+    [InlineData("minio")]
+    [InlineData("weed")]
+    [InlineData("garage")]
+    [InlineData("rclone")]
+    public async Task Open_ObjectsOfEverySize_GivesTheirBytes(string program)
+    {
+        using S3Server s3 = new(program) { IsLocked = program == "minio" };
+        await s3.StartAsync();
+        using S3Target bucket = Open(s3);
+
+        foreach (int size in (int[])[0, 1, 256 << 10, (256 << 10) + 1, 9 << 20])
+        {
+            byte[] written = RandomNumberGenerator.GetBytes(size), read = new byte[size + 1];
+            bucket.Write("a/file", sink => sink(written));
+            using IReadableFile file = bucket.Open("a/file");
+            Assert.True(written.AsSpan().SequenceEqual(read.AsSpan(0, file.Read(0, read))), $"{size} bytes");
+        }
+
+        Assert.Equal(BackupError.NotFound, Assert.Throws<BackupException>(() => bucket.Open("a/missing")).Error);
+    }
+
+    [Fact]
+    public async Task Backup_WebIdentityAndNoAccessKey_IsTakenAndVerified()
+    {
+        using TokenIssuer issuer = new();
+        using S3Server s3 = new("minio") { Variables = issuer.MinioVariables };
+        await s3.StartAsync();
+        await Eventually.HoldsAsync("MinIO prints the role", () => Task.FromResult(s3.Output.Contains("arn:minio:", StringComparison.Ordinal)));
+        await File.WriteAllTextAsync($"{_directory}/token", issuer.Issue());
+        string[] pod =
+        [
+            "env", "-u", "AWS_ACCESS_KEY_ID", "-u", "AWS_SECRET_ACCESS_KEY", $"AWS_WEB_IDENTITY_TOKEN_FILE={_directory}/token",
+            $"AWS_ROLE_ARN={Regex.Match(s3.Output, @"arn:minio:\S+").Value}", $"AWS_ENDPOINT_URL_STS={s3.Endpoint}",
+        ];
+        using TestCluster cluster = new(1, Flags(s3));
+        cluster.Nodes[0].Start(pod);
+        await cluster.AllReadyAsync();
+        using RaftStoreClient client = Connect(cluster.Nodes);
+
+        await StatusAsync(cluster, client, status => status.Backups.Count > 0);
+
+        string[] verify = [.. pod, .. Programs.Kvctl, "backup", "verify", Target, "--s3-endpoint", s3.Endpoint];
+        await Programs.RunAsync(verify);
+        await File.WriteAllTextAsync($"{_directory}/token", issuer.Issue(audience: "another"));
+        Assert.Contains("STS, for the role arn:minio:", (await Programs.TryRunAsync(verify)).Output, StringComparison.Ordinal);
+    }
+
+    private static S3Target Open(S3Server s3, DateTime? versionAt = null) =>
+        new(S3Server.Bucket, "prod/east/", new Uri(s3.Endpoint), CancellationToken.None, versionAt);
 
     private static string[] Flags(S3Server s3) => ["--backup-to", Target, "--backup-s3-endpoint", s3.Endpoint, "--backup-archive-interval", "200ms"];
 

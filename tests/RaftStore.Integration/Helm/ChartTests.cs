@@ -55,6 +55,8 @@ public sealed class ChartTests : IAsyncDisposable
     [InlineData("insecure=true,backup.to=/backups", "backup.claimName")]
     [InlineData("insecure=true,backup.to=bucket", "backup")]
     [InlineData("insecure=true,backup.to=s3://bucket,restore.enabled=true", "replicas=1")]
+    [InlineData("insecure=true,backup.to=s3://bucket,backup.roleArn=arn:aws:iam::1:role/backups", "serviceAccountName")]
+    [InlineData("insecure=true,backup.to=s3://bucket,backup.keepDaily=-1", "keepDaily")]
     [InlineData("insecure=true,readReplicas.count=65", "count")]
     [InlineData("insecure=true,backup.to=s3://bucket,restore.enabled=true,replicas=1,readReplicas.count=1", "readReplicas.count=0")]
     public async Task Values_ThatCannotWork_AreRefused(string values, string advice)
@@ -64,6 +66,20 @@ public sealed class ChartTests : IAsyncDisposable
         (int code, string output) = await Programs.TryRunAsync("helm", "template", $"{Repository.Root}/{Chart}", $"--set={values}");
 
         Assert.True(code != 0 && output.Contains(advice, StringComparison.Ordinal), output);
+    }
+
+    [Fact]
+    public async Task Values_PrivateCaAndWebIdentity_ReachTheServerAndTheRestore()
+    {
+        Requires.Programs("helm");
+
+        string output = await Programs.RunAsync("helm", "template", $"{Repository.Root}/{Chart}", "--set=insecure=true,replicas=1,restore.enabled=true",
+            "--set=serviceAccountName=raftstore,backup.to=s3://bucket,backup.caSecret=ca,backup.roleArn=arn:aws:iam::1:role/backups,backup.keepDaily=0");
+
+        Assert.All(["AWS_CA_BUNDLE, value: /etc/raftstore/s3-ca/", "mountPath: /etc/raftstore/s3-ca,", "AWS_ROLE_ARN", "mountPath: /etc/raftstore/s3-token,",
+            "AWS_WEB_IDENTITY_TOKEN_FILE, value: /etc/raftstore/s3-token/token"], text => Assert.Equal(2, output.AsSpan().Count(text)));
+        Assert.Contains("serviceAccountToken: {path: token, audience: \"sts.amazonaws.com\"}", output, StringComparison.Ordinal);
+        Assert.Equal("--backup-keep-daily=0", Assert.Single(Regex.Matches(output, @"--backup-keep\S*")).Value);
     }
 
     [Theory]

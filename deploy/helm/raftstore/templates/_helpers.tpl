@@ -105,6 +105,17 @@ env:
   - {name: RAFTSTORE_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
   - {name: KVCTL_ENDPOINTS, value: "{{ include "raftstore.scheme" . }}://$(POD_NAME).{{ include "raftstore.peers" . }}:7400"}
   {{- include "raftstore.kvctlEnv" . | indent 2 }}
+  {{- range $name, $value := dict "AWS_REGION" .Values.backup.region "AWS_ROLE_ARN" .Values.backup.roleArn "AWS_ENDPOINT_URL_STS" .Values.backup.stsEndpoint }}
+  {{- if $value }}
+  - {name: {{ $name }}, value: {{ quote $value }}}
+  {{- end }}
+  {{- end }}
+  {{- if .Values.backup.roleArn }}
+  - {name: AWS_WEB_IDENTITY_TOKEN_FILE, value: /etc/raftstore/s3-token/token}
+  {{- end }}
+  {{- if .Values.backup.caSecret }}
+  - {name: AWS_CA_BUNDLE, value: /etc/raftstore/s3-ca/ca.crt}
+  {{- end }}
   {{- with .Values.extraEnv }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
@@ -119,6 +130,12 @@ volumeMounts:
   {{- include "raftstore.credentialMounts" . | indent 2 }}
   {{- if .Values.backup.keySecret }}
   - {name: backup-key, mountPath: /etc/raftstore/backup, readOnly: true}
+  {{- end }}
+  {{- if .Values.backup.caSecret }}
+  - {name: s3-ca, mountPath: /etc/raftstore/s3-ca, readOnly: true}
+  {{- end }}
+  {{- if .Values.backup.roleArn }}
+  - {name: s3-token, mountPath: /etc/raftstore/s3-token, readOnly: true}
   {{- end }}
   {{- if .Values.backup.claimName }}
   - {name: backups, mountPath: {{ quote .Values.backup.to }}}

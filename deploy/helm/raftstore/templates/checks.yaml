@@ -7,6 +7,10 @@
 {{- fail "For backups to a volume, set both backup.to (a path) and backup.claimName (a ReadWriteMany claim). For S3, leave backup.claimName empty." }}
 {{- end }}
 
+{{- if and .Values.backup.roleArn (empty .Values.serviceAccountName) }}
+{{- fail "backup.roleArn needs serviceAccountName. With the default service account, every pod of the namespace could assume the role." }}
+{{- end }}
+
 {{- if and .Values.restore.enabled (or (empty .Values.backup.to) (gt (int .Values.replicas) 1)) }}
 {{- fail "A restore needs backup.to and replicas=1, because each pod would restore its own cluster. To scale up afterwards, set restore.enabled=false." }}
 {{- end }}

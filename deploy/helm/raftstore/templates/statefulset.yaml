@@ -72,6 +72,12 @@ spec:
             - {{ print "--backup-" $flag "=" $value | quote }}
             {{- end }}
             {{- end }}
+            {{- range $period, $count := dict "hourly" $backup.keepHourly "daily" $backup.keepDaily "weekly" $backup.keepWeekly }}
+            {{- /* 0 is a value too. */}}
+            {{- if regexMatch "^[0-9]+$" (toString $count) }}
+            - --backup-keep-{{ $period }}={{ $count }}
+            {{- end }}
+            {{- end }}
             {{- if $backup.keySecret }}
             - --backup-key-file=/etc/raftstore/backup/key
             {{- end }}
@@ -85,6 +91,15 @@ spec:
         {{- include "raftstore.credentialVolumes" . | indent 8 }}
         {{- with $backup.keySecret }}
         - {name: backup-key, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+        {{- end }}
+        {{- with $backup.caSecret }}
+        - {name: s3-ca, secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}}
+        {{- end }}
+        {{- if $backup.roleArn }}
+        - name: s3-token
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, audience: {{ $backup.tokenAudience | default "sts.amazonaws.com" | quote }}}
         {{- end }}
         {{- with $backup.claimName }}
         - {name: backups, persistentVolumeClaim: {claimName: {{ quote . }}}}

@@ -1,0 +1,109 @@
+using System.Security.Authentication;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Amazon;
+using Amazon.Runtime;
+using Amazon.RuntimeDependencies;
+
+namespace RaftStore.Backup;
+
+/// <summary>What requests to S3 and to STS have in common: the <c>AWS_*</c> variables, the timeout, and the explanation of a failure.</summary>
+/// <param name="environment">Returns the value of a variable, or null.</param>
+/// <param name="cancellation">Cancels all requests.</param>
+internal sealed class AwsConnection(Func<string, string?> environment, CancellationToken cancellation)
+{
+    /// <summary>The timeout of a request, including retries. To upload an 8 MiB part within this timeout, the link must carry about 300 KiB/s.</summary>
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+
+    /// <summary>Null if the variable is not set, or is empty.</summary>
+    public string? Variable(string name) => environment(name) is { Length: > 0 } value ? value : null;
+
+    /// <summary>Reads <c>AWS_CA_BUNDLE</c>, which AWSSDK.Core 4.0 ignores. Null if the system's CAs apply.</summary>
+    /// <exception cref="BackupException">The file cannot be used. The error is <paramref name="error"/>.</exception>
+    public X509Certificate2Collection? LoadAuthorities(BackupError error)
+    {
+        if (Variable("AWS_CA_BUNDLE") is not { } path)
+        {
+            return null;
+        }
+
+        try
+        {
+            X509Certificate2Collection authorities = [];
+            authorities.ImportFromPemFile(path);
+            return authorities.Count > 0 ? authorities : throw new CryptographicException("It holds no certificate");
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CryptographicException)
+        {
+            throw new BackupException(error, $"AWS_CA_BUNDLE={path} must name a PEM file of CA certificates. {failure.Message.TrimEnd('.')}", failure);
+        }
+    }
+
+    /// <summary>Sets the region, the server and the trusted CAs.</summary>
+    /// <param name="url">The server's URL; null for <c>AWS_ENDPOINT_URL</c>, or else Amazon's server.</param>
+    public T Configure<T>(T config, string? url)
+        where T : ClientConfig
+    {
+        string region = Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION") ?? "us-east-1";
+        config.MaxErrorRetry = 2;
+        config.HttpClientFactory = new S3HttpClientFactory(LoadAuthorities(BackupError.Unavailable));
+        if ((url ?? Variable("AWS_ENDPOINT_URL")) is { } server)
+        {
+            (config.ServiceURL, config.AuthenticationRegion) = (server, region);
+        }
+        else
+        {
+            config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
+        }
+
+        return config;
+    }
+
+    /// <summary>Runs a request, and blocks until it ends.</summary>
+    /// <param name="subject">The start of an error message.</param>
+    /// <exception cref="BackupException">The request failed. The inner exception is the SDK's.</exception>
+    public T Send<T>(string subject, Func<CancellationToken, Task<T>> request)
+    {
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        deadline.CancelAfter(Timeout);
+        try
+        {
+#pragma warning disable VSTHRD002 // The SDK has no blocking calls, and the callers run on their own threads.
+            return request(deadline.Token).GetAwaiter().GetResult();
+#pragma warning restore VSTHRD002
+        }
+        catch (Exception failure) when (failure is not BackupException && !cancellation.IsCancellationRequested)
+        {
+            BackupError error = failure is AmazonServiceException { ErrorCode: "NoSuchKey" or "NoSuchVersion" or "NotFound" }
+                ? BackupError.NotFound : BackupError.Unavailable;
+            throw new BackupException(error, $"{subject}: {Explain(failure).ReplaceLineEndings(" ").TrimEnd('.', ' ')}", failure);
+        }
+    }
+
+    private string Explain(Exception failure) => failure switch
+    {
+        OperationCanceledException => string.Create(CultureInfo.InvariantCulture, $"no response within {Timeout.TotalSeconds} s"),
+        AmazonServiceException { StatusCode: > 0 } refusal => $"{refusal.StatusCode:D} {refusal.ErrorCode}: {refusal.Message}",
+        MissingRuntimeDependencyException =>
+            "an AWS profile cannot assume a role or use SSO here. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and "
+            + "AWS_WEB_IDENTITY_TOKEN_FILE",
+        AmazonClientException when failure.Message.Contains("credentials", StringComparison.OrdinalIgnoreCase) =>
+            "no credentials were found. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE",
+        HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => ExplainTls(failure.GetBaseException()),
+        { InnerException: { } cause } when !failure.Message.Contains(cause.Message, StringComparison.Ordinal) => $"{failure.Message} {Explain(cause)}",
+        _ => failure.Message,
+    };
+
+    // .NET names the faults of a certificate only in the message.
+    private string ExplainTls(Exception cause)
+    {
+        string bundle = Variable("AWS_CA_BUNDLE") is { } path ? $"Add that CA to {path} (AWS_CA_BUNDLE)" : "Set AWS_CA_BUNDLE to a PEM file with that CA";
+        return Names("UntrustedRoot") || Names("PartialChain") ? $"the server's certificate is from an unknown CA. {bundle}"
+            : Names("NotTimeValid") ? "the server's certificate has expired, or is not valid yet. Renew it, or correct this machine's clock"
+            : Names("NameMismatch") ? "the server's certificate is for another host name. Use one of its names in the endpoint's URL"
+            : Names("certificate") ? $"the server's certificate was refused. {cause.Message}"
+            : $"the TLS handshake failed. If the server has no TLS, use http://. {cause.Message}";
+
+        bool Names(string fault) => cause is AuthenticationException && cause.Message.Contains(fault, StringComparison.Ordinal);
+    }
+}

@@ -1,0 +1,186 @@
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using RaftStore.Backup;
+using RaftStore.Kvctl.Tests.Fakes;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Kvctl.Tests.Backups;
+
+/// <summary>A bucket with a private CA and a web identity. <c>scripts/integration.sh Backups</c> does the same with real servers.</summary>
+public sealed class S3TargetTests : IDisposable
+{
+    private static readonly DateTimeOffset Now = DateTimeOffset.UtcNow;
+
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvctl-test-");
+    private readonly X509Certificate2 _ca = Certificate("ca", issuer: null);
+    private readonly Dictionary<string, string?> _variables = new() { ["AWS_ROLE_ARN"] = "arn:aws:iam::123456789012:role/backups" };
+
+    public S3TargetTests()
+    {
+        File.WriteAllText(_variables["AWS_CA_BUNDLE"] = CaPath, _ca.ExportCertificatePem());
+        File.WriteAllText(_variables["AWS_WEB_IDENTITY_TOKEN_FILE"] = TokenPath, FakeS3.Token + "\n");
+    }
+
+    private string CaPath => Path.Combine(_directory.FullName, "ca.crt");
+
+    private string TokenPath => Path.Combine(_directory.FullName, "token");
+
+    public void Dispose()
+    {
+        _ca.Dispose();
+        _directory.Delete(recursive: true);
+    }
+
+    [Theory]
+    [InlineData(0, 1, 1)]
+    [InlineData(256 << 10, 1, 1)]
+    [InlineData((8 << 20) + 1, 2, 4)]
+    public Task Write_BucketWithObjectLock_SendsAChecksumWithEveryPart(int size, int puts, int gets) => RunAsync(s3 =>
+    {
+        using S3Target target = Open(s3);
+        byte[] content = new byte[size];
+        new Random(1).NextBytes(content);
+
+        target.Write("a/file", sink => sink(content));
+
+        Assert.True(content.AsSpan().SequenceEqual(Read(target, "a/file")));
+        Assert.Equal((1, puts, gets), (Count("POST /"), Count("PUT /b/a/file"), Count("GET /b/a/file")));
+
+        int Count(string request) => s3.Requests.Count(seen => seen == request);
+    });
+
+    [Fact]
+    public Task Read_ObjectReplacedAfterOpen_NeverMixesVersions() => RunAsync(s3 =>
+    {
+        using S3Target target = Open(s3);
+        target.Write("a/small", sink => sink("old"u8));
+        target.Write("a/large", sink => sink(new byte[300_000]));
+        using IReadableFile small = target.Open("a/small"), large = target.Open("a/large");
+        target.Write("a/small", sink => sink("newer"u8));
+        target.Write("a/large", sink => sink(new byte[300_000]));
+
+        byte[] bytes = new byte[10];
+        Assert.Equal("old", Encoding.UTF8.GetString(bytes, 0, small.Read(0, bytes)));
+        Assert.Equal(BackupError.Unavailable, Assert.Throws<BackupException>(() => large.Read(299_000, bytes)).Error);
+    });
+
+    [Theory]
+    [InlineData(1, "one:first")]
+    [InlineData(3, "one:ransom two:second")]
+    [InlineData(9, "one:ransom two:second")]
+    public Task VersionAt_ObjectsOverwrittenAndDeleted_GivesTheLastVersionsUpToThatTime(int seconds, string expected) => RunAsync(s3 =>
+    {
+        using S3Target current = Open(s3), listed = Open(s3, FakeS3.Start.AddSeconds(seconds)), unlisted = Open(s3, FakeS3.Start.AddSeconds(1));
+        current.Write("a/one", sink => sink("first"u8));
+        current.Write("a/two", sink => sink("second"u8));
+        current.Write("a/one", sink => sink("ransom"u8));
+        current.Delete("a/one");
+        current.Delete("a/two");
+
+        Assert.Equal(BackupError.NotFound, Assert.Throws<BackupException>(() => current.Open("a/one")).Error);
+        Assert.Equal(expected,
+            string.Join(' ', listed.List("a", "", "z").Select(file => $"{file.Name}:{Encoding.UTF8.GetString(Read(listed, "a/" + file.Name))}")));
+        Assert.Equal("first"u8.ToArray(), Read(unlisted, "a/one"));
+        Assert.Equal(BackupError.NotFound, Assert.Throws<BackupException>(() => unlisted.Open("a/two")).Error);
+    });
+
+    [Theory]
+    [InlineData("AWS_CA_BUNDLE", null, "certificate is from an unknown CA. Set AWS_CA_BUNDLE")]
+    [InlineData("AWS_CA_BUNDLE", "token", "must name a PEM file of CA certificates. It holds no certificate")]
+    [InlineData("AWS_CA_BUNDLE", "missing", "must name a PEM file of CA certificates. Could not find")]
+    [InlineData("AWS_ROLE_ARN", null, "set AWS_ROLE_ARN too")]
+    [InlineData("AWS_WEB_IDENTITY_TOKEN_FILE", "missing", "the token in AWS_WEB_IDENTITY_TOKEN_FILE: Could not find")]
+    public Task Variable_Wrong_IsNamed(string name, string? file, string error) => RunAsync(s3 =>
+    {
+        _variables[name] = file is null ? null : Path.Combine(_directory.FullName, file);
+
+        Assert.Contains(error, Failure(() =>
+        {
+            using S3Target target = Open(s3);
+            target.Delete("a/file");
+        }), StringComparison.Ordinal);
+    });
+
+    [Theory]
+    [InlineData(false, "127.0.0.2", 1, "is for another host name")]
+    [InlineData(true, "127.0.0.2", 1, "is for another host name")]
+    [InlineData(false, "127.0.0.1", -1, "has expired")]
+    [InlineData(true, "127.0.0.1", -1, "has expired")]
+    public async Task Certificate_NotValid_SaysWhy(bool isCaIntermediate, string address, int days, string error)
+    {
+        using X509Certificate2 ca = Certificate("issuing", isCaIntermediate ? _ca : null), certificate = Certificate(address, ca, days);
+        await File.WriteAllTextAsync(CaPath, ca.ExportCertificatePem());
+
+        await RunAsync(certificate, s3 =>
+        {
+            using S3Target target = Open(s3);
+            Assert.Contains(error, Failure(() => target.Delete("a/file")), StringComparison.Ordinal);
+        });
+    }
+
+    [Fact]
+    public Task Files_CorrectedAfterAFailure_AreReadAgain() => RunAsync(s3 =>
+    {
+        using X509Certificate2 other = Certificate("other", issuer: null);
+        File.WriteAllText(CaPath, other.ExportCertificatePem());
+        File.WriteAllText(TokenPath, "expired");
+        using S3Target target = Open(s3);
+        Assert.Contains($"unknown CA. Add that CA to {CaPath}", Failure(() => target.Delete("a/file")), StringComparison.Ordinal);
+
+        File.AppendAllText(CaPath, "\n" + _ca.ExportCertificatePem());
+        Assert.Contains("403 AccessDenied", Failure(() => target.Delete("a/file")), StringComparison.Ordinal);
+
+        File.WriteAllText(TokenPath, FakeS3.Token);
+        target.Delete("a/file");
+    });
+
+    [Theory]
+    [InlineData("s3://b", "42", "is not \"now\", an age")]
+    [InlineData("backups", "now", "needs an s3:// target")]
+    public async Task List_VersionAtThatCannotWork_IsRefused(string target, string time, string error)
+    {
+        Shell.Ran ran = await Shell.RunAsync(["backup", "list", target, "--s3-version-at", time], [], isTerminal: false, _ => null);
+
+        Assert.Contains(error, ran.Error, StringComparison.Ordinal);
+        Assert.Equal(2, ran.Code);
+    }
+
+    private static string Failure(Action action) => Assert.Throws<BackupException>(action).Message;
+
+    private static byte[] Read(S3Target target, string path)
+    {
+        using IReadableFile file = target.Open(path);
+        byte[] content = new byte[file.LengthBytes];
+        Assert.Equal(content.Length, file.Read(0, content));
+        return content;
+    }
+
+    /// <param name="name">A server's IP address, or the name of a CA.</param>
+    private static X509Certificate2 Certificate(string name, X509Certificate2? issuer, int days = 1)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        CertificateRequest request = new("CN=" + name, key, HashAlgorithmName.SHA256);
+        SubjectAlternativeNameBuilder names = new();
+        names.AddIpAddress(IPAddress.TryParse(name, out IPAddress? address) ? address : IPAddress.Any);
+        request.CertificateExtensions.Add(address is null ? new X509BasicConstraintsExtension(true, false, 0, true) : names.Build());
+        return issuer is null ? request.CreateSelfSigned(Now.AddDays(-2), Now.AddDays(days))
+            : request.Create(issuer, Now.AddDays(-2), Now.AddDays(days), RandomNumberGenerator.GetBytes(16)).CopyWithPrivateKey(key);
+    }
+
+    /// <summary>A target blocks, so the test gets a thread of its own.</summary>
+    private static async Task RunAsync(X509Certificate2 certificate, Action<FakeS3> test)
+    {
+        await using FakeS3 s3 = await FakeS3.StartAsync(certificate);
+        await Task.Factory.StartNew(() => test(s3), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    }
+
+    private Task RunAsync(Action<FakeS3> test) => RunAsync(Certificate("127.0.0.1", _ca), test);
+
+    private S3Target Open(FakeS3 s3, DateTime? versionAt = null)
+    {
+        _variables["AWS_ENDPOINT_URL_STS"] = s3.Endpoint.AbsoluteUri;
+        return new S3Target("b", prefix: "", s3.Endpoint, CancellationToken.None, versionAt, _variables.GetValueOrDefault);
+    }
+}
