@@ -134,16 +134,17 @@ public sealed class S3BackupTests : IDisposable
         await StatusAsync(cluster, client, status => status.Backups.Count > 0);
         string id = (await client.Maintenance.ClusterAsync()).ClusterId!;
         await s3.CreateAsync($"prod/east/{id}/changes/0000000000000001-20200101T00000[0-1].[000-599]Z-after-1.changes");
-        Assert.InRange(await CountChangesAsync(), 1200, 1210);
+        using S3Target bucket = Open(s3);
+        Assert.InRange(CountChanges(), 1200, 1210);
+        await PutAsync(client, "newer/", count: 1);
 
         // Another key makes the node take a backup, and prune.
         await cluster.Nodes[0].StopAsync();
-        using ServerProcess node = ServerProcess.Start([.. cluster.Nodes[0].Arguments, "--backup-key-file", await KeyFileAsync()]);
+        using ServerProcess node = ServerProcess.Start([.. cluster.Nodes[0].Arguments, "--backup-keep", "1", "--backup-key-file", await KeyFileAsync()]);
 
-        await Eventually.HoldsAsync("the old changes are deleted", async () => await CountChangesAsync() <= 10, () => node.Output);
+        await Eventually.HoldsAsync("the old changes are deleted", () => Task.FromResult(CountChanges() <= 10), () => node.Output);
 
-        async Task<int> CountChangesAsync() => int.Parse(
-            (await KvctlAsync("list", Target, "--s3-endpoint", s3.Endpoint)).Split(", ")[1].Split(' ')[0], NumberStyles.Number, CultureInfo.InvariantCulture);
+        int CountChanges() => bucket.List($"{id}/changes", "", "z").Count();
     }
 
     [Theory]
