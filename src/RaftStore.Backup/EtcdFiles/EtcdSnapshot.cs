@@ -146,6 +146,12 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
         {
             bool isTombstone = change.Length == EtcdSnapshotWriter.RevisionKeyBytes + 1 && change[^1] == 't';
             long revision = NoteRevision(isTombstone ? change[..^1] : change);
+            if (record.IsEmpty)
+            {
+                // etcdutl snapshot restore --bump-revision writes such a record.
+                return;
+            }
+
             ReadOnlySpan<byte> key = [], value = [];
             (long created, long modified, long version, long lease) = (0, 0, 0, 0);
             for (ProtobufReader item = new(record); item.Next();)

@@ -91,6 +91,15 @@ public sealed class EtcdSnapshotTests : IDisposable
         Assert.Equal(8, (await RestoreAsync(database, "--skip-hash-check")).View.KeyCount);
     }
 
+    // The sample is the member/snap/db that etcdutl snapshot restore --bump-revision 1000 --mark-compacted made of etcd-3.5.30.
+    [Fact]
+    public async Task Restore_AfterEtcdutlBumpedTheRevision_TakesItsEmptyRecord()
+    {
+        KvView view = (await RestoreAsync(Sample("etcdutl-3.5.30-bumped"), "--skip-hash-check")).View;
+
+        Assert.Equal((1014, 8), (view.Revision, view.KeyCount));
+    }
+
     [Fact]
     public async Task Restore_Damaged_GivesTheOffsetAndWritesNothing()
     {
