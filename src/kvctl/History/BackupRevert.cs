@@ -48,12 +48,19 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
         // Fail now if the cluster is down or the prefix is forbidden, and not after the download.
         await session.Client.CountAsync(KeyRange.Prefix(prefix), cancellationToken: cancellationToken);
         string? own = (await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken)).ClusterId;
-        to = chosen is null || chosen.ToString() == own ? await ResolveIfRecentAsync(to, cancellationToken) : to;
-        long revision = await Task.Run(
-            () => Load(archive, chosen is null ? OwnCatalog(archive, own) : ArchiveOptions.Catalogs(archive, chosen)[0], to, cancellationToken),
-            cancellationToken);
-
+        bool isOwn = chosen is null || chosen.ToString() == own;
+        to = isOwn ? await ResolveIfRecentAsync(to, cancellationToken) : to;
+        BackupCatalog catalog =
+            await Task.Run(() => chosen is null ? OwnCatalog(archive, own) : ArchiveOptions.Catalogs(archive, chosen)[0], cancellationToken);
+        long revision = await Task.Run(() => Load(archive, catalog, to, cancellationToken), cancellationToken);
         _previewed = await BackupComparison.ReadAsync(session.Client, prefix, _backup, cancellationToken);
+        if (isOwn && to.Time is { } time && revision == catalog.LastRevision && revision < _previewed.Revision)
+        {
+            // No archived change is later than the time, so the changes that were not archived may be earlier.
+            throw new BackupException(BackupError.InDoubt, $"the backups end at revision {revision}, so at {Moment.Format(time)}, the store was at one of "
+                + $"the revisions {revision} to {_previewed.Revision}. To return to the last archived one, use --to {revision}");
+        }
+
         ImportPlan plan = RevertSteps.ToImport(_previewed.Changes);
         await FileImportCommand.CheckSizesAsync(session, plan, cancellationToken);
         _steps = await _writer.PlanAsync(_previewed.Changes, cancellationToken);

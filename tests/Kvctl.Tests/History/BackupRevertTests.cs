@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using RaftStore.Client;
+using RaftStore.Contracts;
 using RaftStore.Kvctl.History;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -161,6 +162,39 @@ public sealed class BackupRevertTests : IAsyncDisposable
         await CompactAsync();
 
         Assert.Equal((0, 2), ((await RevertAsync(to, answer: null, "--yes")).Code, await _client.CountAsync(App)));
+    }
+
+    // Defect: the revert took the archive's end for the state at a later time, and deleted the keys that were written in between.
+    [Fact]
+    public async Task Revert_ToATimeAfterTheArchivesEnd_IsRefusedOnceTheClusterHasLaterChanges()
+    {
+        await StartAsync();
+        long archived = await FillAsync(1);
+        await ArchivedAsync(archived);
+        await _cluster!.Nodes[0].StopAsync();
+        string stale = Path.Combine(_target.FullName, "stale");
+        foreach (FileInfo file in _target.GetFiles("*", SearchOption.AllDirectories))
+        {
+            string copy = Path.Combine(stale, Path.GetRelativePath(_target.FullName, file.FullName));
+            Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
+            file.CopyTo(copy);
+        }
+
+        await _cluster.Nodes[0].RestartAsync();
+        await _client.PutAsync("app/later", "v");
+        DateTimeOffset time = (await _client.GetAsync("app/later", new ReadOptions { WithLastChange = true }))!.LastChange!.Time;
+        await Eventually.HoldsAsync("a later change has a later time", async () =>
+        {
+            await _client.PutAsync("other", "v");
+            return (await _client.GetAsync("other", new ReadOptions { WithLastChange = true }))!.LastChange!.Time > time;
+        });
+        await _client.PutAsync("other", "v");
+        await CompactAsync();
+
+        Shell.Ran ran = await Shell.RunAsync([_cluster.Nodes[0].Endpoint], "revert", "app/", "--to", Moment.Format(time), "--from-backup", stale, "--yes");
+
+        Assert.Contains($"use --to {archived}", ran.Error, StringComparison.Ordinal);
+        Assert.Equal((6, 2), (ran.Code, await _client.CountAsync(App)));
     }
 
     private static CommandIo Io(Stream input, Stream output, TextWriter error) =>
