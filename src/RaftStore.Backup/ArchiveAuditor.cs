@@ -1,7 +1,8 @@
 namespace RaftStore.Backup;
 
 /// <summary>Reads a cluster's files in turn, newest first, to find those that were damaged or removed after they were written. Not thread-safe.</summary>
-/// <remarks>The auditor lists the changes between two backups at a time, so it never holds all names. It also follows the links between files.</remarks>
+/// <remarks>The auditor lists the changes between two backups at a time, so it never holds all names. It also follows the links between files, and
+/// tries the files that were lost earlier.</remarks>
 public sealed class ArchiveAuditor(BackupArchive archive)
 {
     private readonly SortedSet<ArchiveFile> _pending = new(ArchiveFile.ByName);
@@ -17,7 +18,7 @@ public sealed class ArchiveAuditor(BackupArchive archive)
     {
         while (TakeNext(manifest) is { } file)
         {
-            if (manifest.Keeps(file) && archive.CanRead(file) && !manifest.Lost.Contains(file) && !manifest.Repaired.Contains(file))
+            if ((manifest.Keeps(file) || manifest.Repaired.Contains(file)) && archive.CanRead(file) && !manifest.Lost.Contains(file))
             {
                 // Read a bad file twice, in case the fault was on the way and not in the target.
                 return (file, Check(file, progress) is null ? null : Check(file, progress));
@@ -33,6 +34,7 @@ public sealed class ArchiveAuditor(BackupArchive archive)
         if (_listedFrom is null)
         {
             _pending.UnionWith(manifest.Last is null ? manifest.Backups : manifest.Backups.Add(manifest.Last));
+            _pending.UnionWith(manifest.Repaired);
             _listedFrom = manifest.LastRevision + 1;
         }
 

@@ -79,6 +79,17 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
                 last = entry.Index > last.Index ? entry : last;
             }
 
+            // A file that repairs a gap may span many changes of users. The shorter files that it overlaps know more.
+            foreach (ArchiveFile file in catalog.Changes.Except(plan).Where(file => file.After <= store.Current.Revision && archive.CanRead(file)).Reverse()
+                .TakeWhile(file => !point.KeysOnly && file.Revision >= replay.TablesInDoubt?.First))
+            {
+                Read(file, reader =>
+                {
+                    replay.ApplyTables(BackupArchive.OpenChanges(file, reader, progress));
+                    return 0;
+                });
+            }
+
             CheckDoubts(replay, plan[0], linked.Select(name => ArchiveFile.Parse(catalog.Cluster, name, 0)).OfType<ArchiveFile>().Except(catalog.Changes));
             if (goesOn && point.Revision == long.MaxValue && plan[0].Time != point.Time)
             {

@@ -110,7 +110,10 @@ public sealed class BackupArchive : IDisposable
     };
 
     /// <summary>True if the cluster's manifest no longer keeps a file. A running node may prune files while a reader works through its listing.</summary>
-    public bool IsPruned(ArchiveFile file) => Use(() => ReadManifest(file.Cluster, out _)?.Keeps(file) == false);
+    public bool IsPruned(ArchiveFile file) => ReadManifest(file.Cluster)?.Keeps(file) == false;
+
+    /// <summary>The cluster's manifest; null if it is missing or damaged.</summary>
+    public BackupManifest? ReadManifest(ClusterId cluster) => Use(() => ReadManifest(cluster, out _));
 
     /// <summary>Replaces the cluster's manifest, and reads it back.</summary>
     public void Publish(BackupManifest manifest) => Use(() =>
@@ -170,14 +173,17 @@ public sealed class BackupArchive : IDisposable
     });
 
     /// <summary>Deletes the backups and the changes that a manifest no longer keeps. Ignores files not named like archive files.</summary>
-    /// <param name="before">The manifest before <see cref="BackupManifest.Pruned"/>.</param>
+    /// <param name="before">The manifest before <see cref="BackupManifest.Pruned"/>. No other verified backup is deleted.</param>
     /// <param name="pruned">The result of that method, which must have been published.</param>
     /// <param name="afterEach">Called after each deletion.</param>
     public void DeletePruned(BackupManifest before, BackupManifest pruned, Action afterEach) => Use(() =>
     {
-        // A newer backup that is not in the manifest may be one that another node is writing.
+        // A newer backup that is not verified may be one that another node is writing.
         ArchiveFile? oldest = pruned.Backups.FirstOrDefault(backup => backup.Revision >= pruned.FirstRevision);
-        IEnumerable<ArchiveFile> backups = ListBackups(pruned.Cluster).Where(backup => ArchiveFile.ByName.Compare(backup, oldest) < 0).Union(before.Backups);
+        IEnumerable<ArchiveFile> backups = ListBackups(pruned.Cluster)
+            .Where(backup => before.Repaired.Contains(backup) ? !pruned.Repaired.Contains(backup)
+                : !backup.IsVerified && ArchiveFile.ByName.Compare(backup, oldest) < 0)
+            .Union(before.Backups);
 
         // There may be millions of change files, so stream the listing. Start after the files that were deleted earlier, because some servers count them
         // against a page. Then look for any that an interrupted run has left.
@@ -317,6 +323,12 @@ public sealed class BackupArchive : IDisposable
         long from = known is null ? named.FirstRevision
             : backups.LastOrDefault(backup => named.Keeps(backup) && !named.Lost.Contains(backup))?.Revision ?? named.FirstRevision;
         SortedSet<ArchiveFile> changes = new(Changes(cluster, from, long.MaxValue).Except(_failed), ArchiveFile.ByName);
+        if (known is null && backups.Max is { } newestBackup)
+        {
+            // Files from before rules version 7 have no links. So also list from where the cluster does, which is after any deleted files.
+            changes.UnionWith(Changes(cluster, newestBackup.Revision, long.MaxValue).Except(_failed));
+        }
+
         if (named.Last?.Revision >= from)
         {
             Find(named.Last, changes, missing);
@@ -373,10 +385,10 @@ public sealed class BackupArchive : IDisposable
 
         try
         {
-            using IReadableFile stored = _target.Open(file.Path);
+            using RetryingFile stored = new(_target, file.Path);
             return existing.Add(file with { Bytes = stored.LengthBytes });
         }
-        catch (BackupException absent) when (absent.Error == BackupError.NotFound)
+        catch (BackupException absent) when (absent.Error != BackupError.Unavailable)
         {
             missing.Add(file);
             return false;
@@ -387,15 +399,15 @@ public sealed class BackupArchive : IDisposable
     {
         try
         {
-            using IReadableFile stored = _target.Open(new BackupManifest(cluster).Path);
+            using RetryingFile stored = new(_target, new BackupManifest(cluster).Path);
             byte[] bytes = new byte[Math.Min(stored.LengthBytes, BackupManifest.MaxBytes)];
             BackupManifest? manifest = BackupManifest.Decode(cluster, bytes.AsSpan(0, stored.Read(0, bytes)));
             isDamaged = manifest is null;
             return manifest;
         }
-        catch (BackupException absent) when (absent.Error == BackupError.NotFound)
+        catch (BackupException failure) when (failure.Error is BackupError.NotFound or BackupError.Unreadable)
         {
-            isDamaged = false;
+            isDamaged = failure.Error == BackupError.Unreadable;
             return null;
         }
     }
@@ -419,7 +431,7 @@ public sealed class BackupArchive : IDisposable
         try
         {
             using IReadableFile stored = KeyError(file) is not { } keyError
-                ? _target.Open(file.Path) : throw new BackupException(BackupError.Unreadable, $"{file.Path} {keyError}");
+                ? new RetryingFile(_target, file.Path) : throw new BackupException(BackupError.Unreadable, $"{file.Path} {keyError}");
             using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(_keys?.Decrypt(stored, file.Path, file.KeyId!) ?? stored, file.Path);
             return reader.Cluster == file.Cluster ? read(reader) : throw new FormatException($"It belongs to cluster {reader.Cluster}.");
         }

@@ -27,7 +27,7 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
     /// <summary>The target's manifest; null if it is lost, or if a build without manifests wrote the files.</summary>
     public BackupManifest? Manifest { get; init; }
 
-    /// <summary>True if there should be a manifest, but it is missing or damaged.</summary>
+    /// <summary>True if there should be a manifest, but it is missing or unreadable.</summary>
     public bool IsManifestLost { get; init; }
 
     /// <summary>The files that the manifest or another file names, but that do not exist or cannot be used.</summary>
@@ -50,7 +50,10 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
     {
         BackupCatalog intact = Manifest is null ? this : Without(Manifest.Lost.Union(Manifest.Repaired));
         List<RestorableRange> ranges = [];
-        foreach (ArchiveFile backup in intact.Backups.Where(backup => backup.IsVerified))
+
+        // A node may have crashed before it added its backup to the manifest. Nobody audits that backup, so it counts only until a newer one is added.
+        foreach (ArchiveFile backup in intact.Backups.Where(
+            backup => backup.IsVerified && (Manifest?.Keeps(backup) != false || ArchiveFile.ByName.Compare(backup, Manifest.Backups.Max) > 0)))
         {
             if (ranges.Count == 0 || backup.Revision > ranges[^1].LastRevision)
             {
@@ -112,14 +115,14 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
     }
 
     internal string GapAfter(long revision) => FormattableString.Invariant($"the archived changes have a gap after revision {revision}")
-        + (Missing.Where(file => file.Revision > revision).Min(ArchiveFile.ByName) is { } next ? $", and {next.Path} is missing or damaged" : "");
+        + (Missing.Where(file => file.Revision > revision).Min(ArchiveFile.ByName) is { } next ? $", and {next.Path} is missing or unreadable" : "");
 
     internal BackupException NotFound(string why)
     {
         string ranges = string.Join(", ", Ranges().Select(range => string.Create(CultureInfo.InvariantCulture,
             $"{range.FirstRevision} to {range.LastRevision} ({ArchiveFile.Format(range.FirstTime)} to {ArchiveFile.Format(range.LastTime)})")));
         string missing = Missing.FirstOrDefault(file => file.After is null && !why.Contains(file.Path, StringComparison.Ordinal)) is { } backup
-            ? $". The backup {backup.Path} is missing or damaged" : "";
+            ? $". The backup {backup.Path} is missing or unreadable" : "";
         return new BackupException(BackupError.NotFound, why + missing + (ranges.Length == 0 ? "" : $". Choose one of these revisions: {ranges}"));
     }
 }

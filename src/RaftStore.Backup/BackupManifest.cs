@@ -54,7 +54,15 @@ public sealed record BackupManifest(ClusterId Cluster)
     public bool Keeps(ArchiveFile file) => file.After is null ? Backups.Contains(file) : file.Revision >= FirstRevision;
 
     /// <summary>Adds a file that has been written and read back.</summary>
-    public BackupManifest With(ArchiveFile file) => file.After is null ? this with { Backups = Backups.Add(file) } : this with { Last = file };
+    public BackupManifest With(ArchiveFile file) => file.After is null ? this with { Backups = Backups.Add(file) }
+        : this with { Last = Last?.Revision > file.Revision ? Last : file };
+
+    /// <summary>Takes back a file that was lost, and can be read again.</summary>
+    public BackupManifest WithRecovered(ArchiveFile file) => (file.After is null ? With(file) : this) with { Repaired = Repaired.Remove(file) };
+
+    /// <summary>Adds the verified backups of a listing, such as those of a build that wrote no manifest. Lost backups stay lost.</summary>
+    public BackupManifest WithListed(IEnumerable<ArchiveFile> backups) =>
+        this with { Backups = Backups.Union(backups.Where(backup => backup.IsVerified && !Repaired.Contains(backup))) };
 
     /// <summary>Adds files that are missing or damaged, unless they are pruned or repaired.</summary>
     public BackupManifest WithLost(IEnumerable<ArchiveFile> files) =>
@@ -85,13 +93,15 @@ public sealed record BackupManifest(ClusterId Cluster)
             return this;
         }
 
-        long first = Math.Max(FirstRevision, Math.Min(Backups[Math.Max(0, Backups.Count - retention.Last)].Revision, verified.Revision));
+        // Lost backups may come back, so their loss must not lead to deletions. They go only when the rules would drop them anyway.
+        long first = Math.Max(FirstRevision, Backups.Count > retention.Last ? Math.Min(Backups[^retention.Last].Revision, verified.Revision) : 0);
+        IReadOnlyList<ArchiveFile> keptIfIntact = retention.Select(Backups.Union(Repaired.Where(file => file.After is null)));
         return this with
         {
             FirstRevision = first,
             Backups = None.Union(retention.Select(Backups)).Add(verified),
             Last = Last?.Revision >= first ? Last : null,
-            Repaired = None.Union(Repaired.Where(file => file.Revision >= first)),
+            Repaired = None.Union(Repaired.Where(file => file.After is null ? keptIfIntact.Contains(file) : file.Revision >= first)),
         };
     }
 

@@ -28,7 +28,7 @@ public sealed record ChangeArchiveHeader(long AfterRevision, long Revision, long
 ///   4  u32  bytes of the record
 ///   8  the record, as in a snapshot
 ///      id 1001, the link: the name of the previous file, in UTF-8; empty if there is none
-///      id 1002, a change of tables: i64 index, i64 revision, i64 time of day. See TableChangeLog
+///      id 1002, a change of tables: i64 index, i64 revision, i64 time of day, i64 cluster time. See TableChangeLog
 ///
 /// change
 ///   0  i64  revision
@@ -52,7 +52,7 @@ internal static class ChangeArchiveFormat
     internal const uint AttributedFlag = 1U << 31;
     internal const uint LinkId = 1001;
     internal const uint TableChangeId = 1002;
-    internal const int TableChangeBytes = 24;
+    internal const int TableChangeBytes = 32;
 
     internal static ReadOnlySpan<byte> Magic => "RSKVCHGS"u8;
 

@@ -52,7 +52,7 @@ public sealed class ChangeArchiveReader
         if (TableChanges.Count == 0)
         {
             // Before rules version 7, the tables may have changed at any point up to the end of the list.
-            TableChanges.Add(new TableChange(Header.AppliedIndex, Header.Revision, TimeMs: 0));
+            TableChanges.Add(new TableChange(Header.AppliedIndex, Header.Revision, TimeMs: 0, ClusterTimeMs: 0));
         }
     }
 
@@ -115,9 +115,9 @@ public sealed class ChangeArchiveReader
                 Previous = Encoding.UTF8.GetString(record);
                 return true;
             case ChangeArchiveFormat.TableChangeId when record.Length == ChangeArchiveFormat.TableChangeBytes:
-                long timeMs = ChangeArchiveFormat.NumberAt(record, 2);
-                TableChanges.Add(new TableChange(ChangeArchiveFormat.NumberAt(record, 0), ChangeArchiveFormat.NumberAt(record, 1), timeMs));
-                return timeMs is >= 0 and <= Attribution.MaxTimeMs;
+                TableChanges.Add(new TableChange(ChangeArchiveFormat.NumberAt(record, 0), ChangeArchiveFormat.NumberAt(record, 1),
+                    ChangeArchiveFormat.NumberAt(record, 2), ChangeArchiveFormat.NumberAt(record, 3)));
+                return TableChanges[^1].TimeMs is >= 0 and <= Attribution.MaxTimeMs;
             default:
                 return Tables.Find(id)?.TryRestore(record) == true;
         }

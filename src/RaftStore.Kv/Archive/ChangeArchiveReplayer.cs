@@ -118,6 +118,15 @@ public sealed class ChangeArchiveReplayer
         return next is null ? end == header.Revision : SkipChangesInDoubt(changes, next);
     }
 
+    /// <summary>Takes the users and settings of a list that the replay did not need for its keys, if they settle <see cref="TablesInDoubt"/>.</summary>
+    public void ApplyTables(ChangeArchiveReader changes)
+    {
+        changes.ReadToEnd();
+        BeginRevision(_state.Revision + 1);
+        UseTablesUpToTarget(changes);
+        EndRevision(publishes: true);
+    }
+
     private static FormatException Diverged(FormattableString how) =>
         ChangeArchiveReader.Invalid($"The changes belong to another history than the backup: {FormattableString.Invariant(how)}.");
 

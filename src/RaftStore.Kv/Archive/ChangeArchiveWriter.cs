@@ -69,7 +69,7 @@ public static class ChangeArchiveWriter
         foreach (TableChange change in tableChanges)
         {
             ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(ChangeArchiveFormat.TableChangeId, ChangeArchiveFormat.TableChangeBytes),
-                change.Index, change.Revision, change.TimeMs);
+                change.Index, change.Revision, change.TimeMs, change.ClusterTimeMs);
         }
 
         if (isV7)

@@ -16,21 +16,30 @@ internal enum ReplayOrder
 public sealed class ReplayTarget
 {
     private readonly ClockBounds _bounds;
-    private readonly long _firstDatedRevision;
+    private readonly (long FromMs, long UntilMs) _period;
+    private readonly long _firstDatedRevision = long.MaxValue;
+
+    // Changes that are dated after this time cannot have been made yet.
     private readonly long _futureMs;
 
-    private ReplayTarget(long revision, long timeMs, ClockBounds bounds = default, long firstDatedRevision = long.MaxValue, long futureMs = long.MaxValue) =>
-        (Revision, TimeMs, _bounds, _firstDatedRevision, _futureMs) = (revision, timeMs, bounds, firstDatedRevision, futureMs);
+    private ReplayTarget(long revision) => Revision = revision;
+
+    private ReplayTarget(long timeMs, ClockHistory clocks, long lastClusterMs, long futureMs)
+    {
+        (TimeMs, _bounds, _period) = (timeMs, clocks.Locate(timeMs, lastClusterMs), clocks.PeriodAt(timeMs));
+        _firstDatedRevision = clocks.Periods is [var first, ..] ? first.FirstRevision : long.MaxValue;
+        _futureMs = timeMs <= futureMs ? futureMs : long.MaxValue;
+    }
 
     /// <summary>After all changes.</summary>
     public static ReplayTarget End { get; } = AtRevision(long.MaxValue);
 
-    internal long Revision { get; }
+    internal long Revision { get; } = long.MaxValue;
 
-    internal long TimeMs { get; }
+    internal long TimeMs { get; } = long.MaxValue;
 
     /// <summary>Just after a revision was written, before any later change of users or settings.</summary>
-    public static ReplayTarget AtRevision(long revision) => new(revision, long.MaxValue);
+    public static ReplayTarget AtRevision(long revision) => new(revision);
 
     /// <summary>After the last change that was made at or before a time.</summary>
     /// <param name="timeMs">Milliseconds since 1970.</param>
@@ -39,9 +48,7 @@ public sealed class ReplayTarget
     public static ReplayTarget AtTime(long timeMs, (ChangeArchiveReader List, long ClusterTimeMs)? newest, long nowMs)
     {
         ClockHistory clocks = newest?.List.Tables.Freeze().Get<ClockView>().History ?? ClockHistory.Empty;
-        long futureMs = nowMs + ClockHistory.ToleranceMs;
-        return new(long.MaxValue, timeMs, clocks.Locate(timeMs, newest?.ClusterTimeMs ?? 0),
-            clocks.Periods is [var first, ..] ? first.FirstRevision : long.MaxValue, timeMs <= futureMs ? futureMs : long.MaxValue);
+        return new(timeMs, clocks, newest?.ClusterTimeMs ?? 0, nowMs + ClockHistory.ToleranceMs);
     }
 
     /// <summary>False if the leaders' clocks show that a full backup may be from after the target time, whatever its name says.</summary>
@@ -64,12 +71,25 @@ public sealed class ReplayTarget
         return order == ReplayOrder.After && change.Revision <= _bounds.MaxRevision && change.Attribution.TimeMs > _futureMs ? ReplayOrder.Unknown : order;
     }
 
-    /// <param name="writtenMs">When the change was archived. If the change is dated later, one of the two clocks was wrong.</param>
-    internal ReplayOrder OrderOf(TableChange change, long writtenMs) =>
-        TimeMs == long.MaxValue ? (change.Revision < Revision ? ReplayOrder.Before : ReplayOrder.After)
-        : (change.TimeMs == 0 ? writtenMs : change.TimeMs) <= TimeMs ? ReplayOrder.Before
-        : change.TimeMs == 0 || change.TimeMs > _futureMs || (writtenMs <= TimeMs && change.TimeMs > writtenMs + ClockHistory.ToleranceMs) ? ReplayOrder.Unknown
-        : ReplayOrder.After;
+    /// <param name="writtenMs">When the change was archived.</param>
+    internal ReplayOrder OrderOf(TableChange change, long writtenMs)
+    {
+        if (TimeMs == long.MaxValue)
+        {
+            return change.Revision < Revision ? ReplayOrder.Before : ReplayOrder.After;
+        }
+
+        if (change.TimeMs == 0)
+        {
+            return writtenMs <= TimeMs ? ReplayOrder.Before : ReplayOrder.Unknown;
+        }
+
+        // The history forgets a clock that dated no revision. So within the target's period, the change's own time must agree with its cluster time.
+        long clusterMs = change.ClusterTimeMs;
+        bool isAfter = clusterMs > Math.Min(_bounds.MaxClusterMs, _period.UntilMs) || (clusterMs == _period.UntilMs && change.TimeMs > TimeMs);
+        return isAfter ? (change.TimeMs > _futureMs && _period.UntilMs == long.MaxValue ? ReplayOrder.Unknown : ReplayOrder.After)
+            : clusterMs <= _bounds.MinClusterMs && (clusterMs < _period.FromMs || change.TimeMs <= TimeMs) ? ReplayOrder.Before : ReplayOrder.Unknown;
+    }
 
     private ReplayOrder OrderOf(long revision, long clusterTimeMs) =>
         revision > _bounds.MaxRevision ? ReplayOrder.After

@@ -6,13 +6,13 @@ namespace RaftStore.Kv.State;
 /// <param name="Index">The entry's index.</param>
 /// <param name="Revision">The store's revision at that entry. Such an entry creates no revision.</param>
 /// <param name="TimeMs">The leader's time of day, in milliseconds since 1970; 0 if unknown.</param>
-internal readonly record struct TableChange(long Index, long Revision, long TimeMs);
+internal readonly record struct TableChange(long Index, long Revision, long TimeMs, long ClusterTimeMs);
 
 /// <summary>Remembers when the tables that backups archive were changed, so that a restore can order those changes among the revisions. Not replicated. Apply
 /// thread only.</summary>
 internal sealed class TableChangeLog(KvState state)
 {
-    /// <summary>Each change copies the array, which then has 24 KiB.</summary>
+    /// <summary>Each change copies the array, which then has 32 KiB.</summary>
     internal const int MaxChanges = 1024;
 
     private (AuthView, KvLimits, RulesVersion, long) _tables = TablesOf(state);
@@ -38,5 +38,6 @@ internal sealed class TableChangeLog(KvState state)
     private static (AuthView, KvLimits, RulesVersion, long) TablesOf(KvState state) =>
         (state.Auth.Current, state.Limits, state.Rules, state.Quotas.LimitChanges);
 
-    private static TableChange PositionOf(KvState state) => new(state.AppliedIndex, state.Revision, state.Clock.TimeAt(state.ClusterTimeMs));
+    private static TableChange PositionOf(KvState state) =>
+        new(state.AppliedIndex, state.Revision, state.Clock.TimeAt(state.ClusterTimeMs), state.ClusterTimeMs);
 }

@@ -103,14 +103,7 @@ internal sealed class ClockHistory
             return new ClockBounds(long.MinValue, long.MaxValue, 1, long.MaxValue);
         }
 
-        // The time lies between the beginnings of two periods that are not in doubt.
-        int before = Periods.Length - 1;
-        while (before >= 0 && (Doubts[before] || Periods[before].TimeMs > timeMs))
-        {
-            before--;
-        }
-
-        int after = Array.IndexOf(Doubts, false, before + 1);
+        (int before, int after) = Around(timeMs);
         long lastRevision = after < 0 ? long.MaxValue : Periods[before + 1].FirstRevision - 1;
         if (before >= 0 && timeMs - Periods[before].OffsetMs is var clusterMs && (after <= before + 1 || clusterMs < Periods[before + 1].ClusterTimeMs))
         {
@@ -127,6 +120,25 @@ internal sealed class ClockHistory
         return before < 0 && candidates.Min() < Periods[0].ClusterTimeMs
             ? new ClockBounds(long.MinValue, Math.Max(maxClusterMs, Periods[0].ClusterTimeMs), 1, maxRevision)
             : new ClockBounds(candidates.Min(), maxClusterMs, lastRevision, maxRevision);
+    }
+
+    /// <summary>The cluster times at which the periods just before and after a time of day began, leaving out those in doubt.</summary>
+    internal (long FromMs, long UntilMs) PeriodAt(long timeMs)
+    {
+        (int before, int after) = Around(timeMs);
+        return (before < 0 ? long.MinValue : Periods[before].ClusterTimeMs, after < 0 ? long.MaxValue : Periods[after].ClusterTimeMs);
+    }
+
+    /// <summary>A time lies between the beginnings of two periods that are not in doubt. Returns their indexes, or -1.</summary>
+    private (int Before, int After) Around(long timeMs)
+    {
+        int before = Periods.Length - 1;
+        while (before >= 0 && (Doubts[before] || Periods[before].TimeMs > timeMs))
+        {
+            before--;
+        }
+
+        return (before, Array.IndexOf(Doubts, false, before + 1));
     }
 
     /// <summary>If the newest clock contradicts the one before it, and no earlier clock confirms it, it may be the one that is behind. That matters for a time

@@ -71,7 +71,7 @@ internal sealed class BackupScheduler
     /// <exception cref="SettingsException">The backup target, the S3 endpoint or the encryption key file is not valid.</exception>
     public BackupScheduler(ReplicaHost host, ServerSettings settings, ILoggerFactory loggers, BlockingThread? thread = null, BackupTarget? target = null)
     {
-        (_host, _settings, _log, _thread) = (host, settings, loggers.CreateLogger("RaftStore.Backup"), thread ?? new BlockingThread());
+        (_host, _settings, _log, _thread) = (host, settings, loggers.CreateLogger("RaftStore.Backup"), thread ?? BlockingThread.Real);
         try
         {
             _archive = target is not null ? new BackupArchive(target, settings.BackupTarget!, settings.BackupKeyFile)

@@ -24,7 +24,9 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     /// snapshots.</summary>
     private const long ReservedBytes = 256 << 20;
 
-    private readonly ArchiveAuditor _auditor = new(archive);
+    // A pass over all files can take days. So it takes turns with a pass over the newest backup and its changes, which matter most.
+    private readonly ArchiveAuditor _allFiles = new(archive), _newestFiles = new(archive);
+    private bool _auditsNewest;
     private volatile IReadOnlyList<ArchiveFile> _backups = [];
     private long _archived;
 
@@ -38,8 +40,8 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     // The manifest that this node wrote last.
     private BackupManifest? _written;
 
-    // The changes after the newest backup, as of the last listing.
-    private IReadOnlyList<ArchiveFile> _changes = [];
+    // All backups, and the changes after the newest one.
+    private BackupCatalog? _listed;
 
     // The revision at which archiving stopped because the next changes were compacted. While _stuckAt equals _archived, archiving cannot continue without a new
     // full backup.
@@ -115,11 +117,15 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
         NoteProgress();
         BackupManifest known = _lacksManifest ? new BackupManifest(host.Cluster) : Manifest.WithLost(found is null ? [] : [found]);
         BackupCatalog catalog = archive.ListNewest(known);
-        BackupManifest manifest = (catalog.Manifest?.Merge(known) ?? known).WithLost(catalog.Missing);
+        BackupManifest manifest = catalog.Manifest?.Merge(known) ?? known;
+
+        // A slow node may have put back a manifest that names backups which were pruned since.
+        IEnumerable<ArchiveFile> pruned = catalog.Missing.Where(file => !known.Keeps(file) && ArchiveFile.ByName.Compare(file, known.Backups.Max) < 0);
+        manifest = (manifest with { Backups = manifest.Backups.Except(pruned), Lost = manifest.Lost.Except(pruned) }).WithLost(catalog.Missing);
 
         // A file counts only once the manifest names it, because nothing else would reveal its loss. Without a manifest, start from the listed backups.
         bool lacksManifest = manifest.LastRevision == 0 && !catalog.IsManifestLost;
-        manifest = manifest.LastRevision > 0 ? manifest : catalog.Backups.Where(backup => backup.IsVerified).Aggregate(manifest, (all, one) => all.With(one));
+        manifest = manifest.LastRevision > 0 ? manifest : manifest.WithListed(catalog.Backups);
         catalog = catalog.Without(manifest.Lost.Union(manifest.Repaired));
         ArchiveFile[] backups = [.. catalog.Backups.Where(manifest.Keeps)];
         long reached = (catalog with { Backups = backups }).Ranges() is [.., var range] ? range.LastRevision : 0;
@@ -137,7 +143,7 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
 
         (_lacksManifest, _isPublished) = (lacksManifest, catalog.Manifest?.HasSameText(manifest) ?? lacksManifest);
         _written = _written is not null && catalog.Manifest?.HasSameText(_written) != false ? _written : null;
-        (_manifest, _backups, _changes) = (manifest, backups, catalog.Changes);
+        (_manifest, _backups, _listed) = (manifest, backups, catalog);
         Volatile.Write(ref _stuckAt, archived == 0 ? 0 : _stuckAt);
         Volatile.Write(ref _archived, archived);
     }
@@ -163,7 +169,7 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
         {
             KvView view = reader.FirstChange <= after + 1 ? reader.View : throw new RevisionCompactedException(after + 1);
             ArchiveFile file = new(host.Cluster, view.Revision, Now, after, archive.KeyId);
-            ArchiveFile? previous = Manifest.Last?.Revision <= after ? Manifest.Last : _changes.LastOrDefault(one => one.Revision <= after);
+            ArchiveFile? previous = Manifest.Last?.Revision <= after ? Manifest.Last : _listed!.Changes.LastOrDefault(one => one.Revision <= after);
             CheckSpace(view, fileBytes: 0);
             SnapshotMetadata metadata = new(new EntryId(view.AppliedIndex, status.Term), view.ClusterTimeMs, status.AppliedConfiguration, LengthBytes: 0);
             archive.Write(file, metadata, content =>
@@ -175,7 +181,7 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
 
                 Keep(reader.KeepChangesAfter(view.Revision));
             }, bytes => Pause(bytes / ChangesSpeedup, _unarchived));
-            Publish(Manifest.With(file).WithRepaired([.. repaired.Where(lost => lost.Revision <= file.Revision)]));
+            Publish(manifest => manifest.With(file).WithRepaired([.. repaired.Where(lost => lost.Revision <= file.Revision)]));
             Volatile.Write(ref _archived, view.Revision);
             ArchivedTables = ChangeArchiveWriter.HashOfTables(view);
         }
@@ -221,10 +227,7 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
             _captured = null;
             captured.Dispose();
         }, bytes => Step(bytes, meanwhile));
-
-        // The upload may have taken long, so see first what other nodes have added to the manifest.
-        Refresh();
-        Publish(Manifest.With(file).WithRepaired([.. lost.Where(Manifest.Lost.Contains)]));
+        Publish(manifest => manifest.With(file).WithRepaired([.. lost.Where(manifest.Lost.Contains)]));
         Refresh();
         BackupLog.Taken(log, file.Name, archive.Location, view.Revision, host.Clock.NowMs - startedMs);
         return file;
@@ -236,13 +239,10 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     public void Prune(ArchiveFile verified, Action meanwhile)
     {
         Refresh();
-        BackupManifest before = Manifest, pruned = before.Pruned(settings.BackupRetention, verified);
-        if (!ReferenceEquals(pruned, before))
-        {
-            Publish(pruned);
-            archive.DeletePruned(before, pruned, () => Step(bytes: 64 << 10, meanwhile));
-            Refresh();
-        }
+        BackupManifest before = Manifest;
+        Publish(manifest => (before = manifest.WithListed(_listed!.Backups)).Pruned(settings.BackupRetention, verified));
+        archive.DeletePruned(before, Manifest, () => Step(bytes: 64 << 10, meanwhile));
+        Refresh();
     }
 
     /// <summary>Reads the next files of the target again, and notes those that are missing or damaged.</summary>
@@ -252,16 +252,27 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     public long Audit(long maxBytes, Action meanwhile)
     {
         long countedBytes = 0, fileBytes = 0;
-        while (countedBytes < maxBytes && _auditor.CheckNext(Manifest, Progress) is (var file, var damage))
+        while (countedBytes < maxBytes && CheckNext() is (var file, var damage))
         {
             (countedBytes, fileBytes) = (countedBytes + Math.Max(fileBytes, 32 << 10), 0);
-            if (damage is not null)
+            bool wasLost = Manifest.Repaired.Contains(file);
+            if (damage is not null && !wasLost)
             {
                 Refresh(found: file);
             }
+            else if (damage is null && wasLost)
+            {
+                Publish(manifest => manifest.WithRecovered(file));
+                Refresh();
+            }
         }
 
+        _auditsNewest = !_auditsNewest && countedBytes >= maxBytes;
         return countedBytes;
+
+        (ArchiveFile, string?)? CheckNext() => _auditsNewest && _backups is [.., var newest]
+            ? _newestFiles.CheckNext(Manifest with { Backups = Manifest.Backups.Intersect([newest]), FirstRevision = newest.Revision }, Progress)
+            : _allFiles.CheckNext(Manifest, Progress);
 
         void Progress(int bytes)
         {
@@ -278,8 +289,12 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
 
     private bool IsInHistory(ArchiveFile file) => file.After + 1 >= Replica.View?.FirstChange;
 
-    private void Publish(BackupManifest manifest)
+    /// <summary>Changes the target's manifest. Reads it first, because other nodes may have changed it since the last listing.</summary>
+    private void Publish(Func<BackupManifest, BackupManifest> change)
     {
+        // Unless the target's manifest has changed since, this node's is better: it has what the last listing found.
+        BackupManifest? found = archive.ReadManifest(host.Cluster);
+        BackupManifest manifest = change(found is null || (_written ?? _listed?.Manifest)?.HasSameText(found) == true ? Manifest : found.Merge(Manifest));
         manifest = manifest with { Members = string.Join(',', Replica.Status.Configuration.Voters.Select(voter => voter.Name)) };
         archive.Publish(manifest);
         (_manifest, _written, _isPublished, _lacksManifest) = (manifest, manifest, true, false);

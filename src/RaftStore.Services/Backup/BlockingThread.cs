@@ -1,8 +1,11 @@
 namespace RaftStore.Services.Backup;
 
 /// <summary>A dedicated thread that may block. The simulator replaces it with one that runs in turn with the simulated machines.</summary>
-internal class BlockingThread
+internal abstract class BlockingThread
 {
+    /// <summary>An ordinary thread, in real time.</summary>
+    public static BlockingThread Real { get; } = new RealThread();
+
     /// <summary>Starts the thread. Call this method once.</summary>
     public virtual void Start(string name, Action run) => new Thread(run.Invoke) { Name = name, IsBackground = true }.UnsafeStart();
 
@@ -19,4 +22,6 @@ internal class BlockingThread
         return task.GetAwaiter().GetResult();
     }
 #pragma warning restore VSTHRD002
+
+    private sealed class RealThread : BlockingThread;
 }

@@ -58,7 +58,7 @@ internal sealed class ArchiveOptions
         {
             cancellationToken.ThrowIfCancellationRequested();
             readBytes += bytes;
-            if (!session.IsJson && Environment.TickCount64 >= nextMs)
+            if (!session.IsJson && readBytes >> 20 > 0 && Environment.TickCount64 >= nextMs)
             {
                 session.Note(FormattableString.Invariant($"read {readBytes >> 20} of {Math.Max(readBytes, totalBytes) >> 20} MiB"));
                 nextMs = Environment.TickCount64 + 1000;

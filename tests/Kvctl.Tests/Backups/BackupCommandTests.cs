@@ -256,11 +256,32 @@ public sealed class BackupCommandTests : IDisposable
         Assert.All(foreign, path => Assert.True(File.Exists(path), path));
     }
 
+    // Defect: backups that were away for a moment made the cluster delete their changes, and then the backups themselves.
+    [Fact]
+    public void Pruned_BackupsLostAndRepaired_KeepsThemAndTheirChangesUntilTheRulesDropThem()
+    {
+        using ArchiveFixture source = new(Target);
+        ArchiveFile lost = source.Backup();
+        source.Put(1);
+        ArchiveFile changes = source.Changes(after: 1);
+        source.Put(1);
+        ArchiveFile newer = source.Backup();
+        BackupManifest before = source.Manifest.WithLost([lost]).WithRepaired([lost]);
+
+        BackupManifest kept = before.Pruned(new RetentionPolicy(2, 0, 0, 0), newer);
+        source.Archive.DeletePruned(before, kept, () => Assert.Fail("nothing may be deleted"));
+        Assert.True(kept.Keeps(changes) && kept.WithRecovered(lost).Keeps(lost));
+
+        source.Archive.DeletePruned(before, before.Pruned(new RetentionPolicy(1, 0, 0, 0), newer), () => { });
+        Assert.False(File.Exists(source.PathOf(lost)));
+    }
+
     // Defect: all names were loaded before the first deletion.
     [Fact]
     public void Prune_ManyChanges_StreamsTheirNames()
     {
         using ArchiveFixture source = new(Target);
+        source.Backup();
         source.Put(1);
         ArchiveFile first = source.Changes(after: 1);
         source.Put(1);

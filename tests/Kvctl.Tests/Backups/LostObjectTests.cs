@@ -82,9 +82,33 @@ public sealed class LostObjectTests : IDisposable
     {
         foreach (string hidden in Paths.Select(path => Path.GetFileName(path)).Append(""))
         {
-            using BackupArchive archive = new(new HidingTarget(_directory.FullName, hidden), "hiding", keyFile: null);
+            using BackupArchive archive = new(new FaultyTarget(_directory.FullName, hidden), "hiding", keyFile: null);
             Assert.Empty(Refusals(archive));
         }
+    }
+
+    // MinIO 2025-01-20 ends the response early if an object fails its checksum. Defect: that counted as a passing failure of the target.
+    [Fact]
+    public void Restore_AnyObjectFailsEveryRead_IsExactOrNamesIt()
+    {
+        foreach (string name in Paths.Select(path => Path.GetFileName(path)))
+        {
+            using BackupArchive archive = new(new FaultyTarget(_directory.FullName, hidden: "none", failing: name), "failing", keyFile: null);
+            Assert.All(Refusals(archive), why => Assert.Contains(name, why, StringComparison.Ordinal));
+        }
+    }
+
+    // Defect: the file that repaired the gap spanned all later changes of settings, which put them in doubt.
+    [Fact]
+    public void Restore_FirstChangesArchivedAgain_IsExactAtEveryPoint()
+    {
+        BackupCatalog catalog = _source.Archive.List(_source.Cluster);
+        File.Delete(_source.PathOf(catalog.Changes[0]));
+        File.Delete(_source.PathOf(catalog.Backups[1]));
+
+        _source.Changes(after: 1);
+
+        Assert.Empty(Refusals(_source.Archive));
     }
 
     [Fact]
@@ -130,8 +154,8 @@ public sealed class LostObjectTests : IDisposable
         return refusals;
     }
 
-    /// <summary>A directory whose listings leave out the names that start with a text.</summary>
-    private sealed class HidingTarget(string root, string hidden) : BackupTarget
+    /// <summary>A directory whose listings leave out the names that start with a text, and in which one file cannot be read.</summary>
+    private sealed class FaultyTarget(string root, string hidden, string? failing = null) : BackupTarget
     {
         public override IEnumerable<string> ListFolders() => [];
 
@@ -141,7 +165,10 @@ public sealed class LostObjectTests : IDisposable
 
         public override void Write(string path, Action<SnapshotSink> write) => throw new NotSupportedException();
 
-        public override IReadableFile Open(string path) => FileSystems.Default.Open(Path.Combine(root, path), FileOpenMode.Read);
+        public override IReadableFile Open(string path) =>
+            Path.GetFileName(path) == failing ? throw new BackupException(BackupError.Unavailable, "the response ended early")
+            : File.Exists(Path.Combine(root, path)) ? FileSystems.Default.Open(Path.Combine(root, path), FileOpenMode.Read)
+            : throw new BackupException(BackupError.NotFound, "no such file");
 
         public override void Delete(string path) => throw new NotSupportedException();
 

@@ -174,6 +174,23 @@ public sealed class ChangeArchiveReplayerTests
         Assert.Equal((2, 0), (restored.Revision, restored.Table<QuotasView>().All.Count));
     }
 
+    // Defect: a change of users was placed by its own time, which nothing put in doubt if the wrong clock had dated no revision.
+    [Theory]
+    [InlineData(-500_000)]
+    [InlineData(500_000)]
+    public void Replay_SettingsChangedUnderAWrongClock_AreOrderedByClusterTime(long errorMs)
+    {
+        byte[] backup = StartClockAndBackUp();
+        Apply(Put("a"), elapsedMs: 10);
+        Apply(CommandGenerators.Encode(new SetClockCommand(StartMs + 2000 + errorMs)), elapsedMs: 1990);
+        Apply(QuotaTests.Set("q", 1), elapsedMs: 1000);
+        Apply(CommandGenerators.Encode(new SetClockCommand(StartMs + 4000)), elapsedMs: 1000);
+        Apply(Put("b"), elapsedMs: 1000);
+
+        Assert.Empty(Restore(backup, [Archive(1)], lastTimeMs: 1000).Table<QuotasView>().All);
+        Assert.Single(Restore(backup, [Archive(1)], lastTimeMs: 4500).Table<QuotasView>().All);
+    }
+
     [Fact]
     public void Replay_ToATimeAmongChangesWithoutATime_NamesThem()
     {
@@ -246,7 +263,7 @@ public sealed class ChangeArchiveReplayerTests
 
         Assert.StartsWith("52534B5643484753" + "010000000B000000" + "0100000000000000" + "0200000000000000" + "0200000000000000" + "43420F0000000000"
             + "0100000000000000" + "0100000000000000" + "010000000C000000" + "01000000", hex, StringComparison.Ordinal);
-        Assert.EndsWith("EA03000018000000" + "0000000000000000" + "0100000000000000" + "0000000000000000" + "E903000000000000"
+        Assert.EndsWith("EA03000020000000" + "0000000000000000" + "0100000000000000" + "0000000000000000" + "0000000000000000" + "E903000000000000"
             + "0200000000000000" + "43420F0000000000" + "0100000000000000" + "0700000000000000" + "0100000001000000"
             + "8813000000000000" + "0000000000000000" + "0000000000000000" + "6B76", hex, StringComparison.Ordinal);
     }

@@ -136,6 +136,7 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         BackupCatalog before = Catalog();
         ArchiveFile file = kind == "snap" ? before.Backups[0] : before.Changes.First(one => one.Revision == revisions[1]);
         string path = Path.Combine(Target, kind == "manifest" ? before.Manifest!.Path : file.Path);
+        byte[] original = await File.ReadAllBytesAsync(path);
         File.Delete(path);
         if (isDamaged)
         {
@@ -143,10 +144,13 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         }
 
         await Eventually.HoldsAsync("the loss is repaired", () =>
-            Task.FromResult(Catalog().Manifest is { } manifest && (kind == "manifest" || manifest.Repaired.Contains(file) || !manifest.Keeps(file))));
+            Task.FromResult(Catalog().Manifest is { } manifest && (kind == "manifest" || manifest.Repaired.Contains(file))));
         await StatusAsync(node, "backups work again", status => status.LastError is null && status.ArchivedRevision == revisions[^1]);
         Assert.Equal(revisions[^1] - 1, RestoredKeys());
         Assert.Equal(kind == "snap" ? revisions[^1] : 1, Assert.Single(Catalog().Ranges()).FirstRevision);
+
+        await File.WriteAllBytesAsync(path, original);
+        await Eventually.HoldsAsync("the file is taken back", () => Task.FromResult(Catalog().Manifest is { Repaired: [] } manifest && manifest.Keeps(file)));
     }
 
     // Defect: the node still reported the changes that it had written to the other target.
