@@ -15,13 +15,15 @@ namespace RaftStore.Kvctl.Migration;
 internal sealed class AccountImport(Session session, EtcdClient source, EtcdClient target, string? login)
 {
     private readonly SortedSet<string> _passwordsToSet = new(StringComparer.Ordinal);
+    private readonly SortedSet<string> _passwordsToCheck = new(StringComparer.Ordinal);
     private readonly List<string> _problems = [];
     private Accounts? _copied;
     private int _users;
     private int _roles;
+    private bool _isOutdated;
 
     /// <summary>What was copied so far.</summary>
-    public AccountImportOutput Output => new(_users, _roles, [.. _passwordsToSet], _problems);
+    public AccountImportOutput Output => new(_users, _roles, [.. _passwordsToSet], [.. _passwordsToCheck], _problems, _isOutdated);
 
     /// <summary>Copies the accounts that the target lacks, and reports those that differ. A later call does nothing unless the source has changed.</summary>
     /// <exception cref="EtcdException">A store does not respond.</exception>
@@ -32,6 +34,7 @@ internal sealed class AccountImport(Session session, EtcdClient source, EtcdClie
             Accounts wanted = await Accounts.ReadAsync(source, cancellationToken);
             foreach (string gone in _copied?.Names.Except(wanted.Names) ?? [])
             {
+                _isOutdated = true;
                 Report($"{gone} was deleted in the source during the import. Delete it here too");
             }
 
@@ -52,6 +55,12 @@ internal sealed class AccountImport(Session session, EtcdClient source, EtcdClie
         {
             session.Note("etcd does not reveal passwords. Set them again with kvctl user password NAME, or etcdctl user passwd NAME, for: "
                 + $"{string.Join(", ", _passwordsToSet.Select(Quote))}. A user who logs in with a certificate needs none");
+        }
+
+        if (_passwordsToCheck.Count > 0)
+        {
+            session.Note($"these users existed here already, and keep the passwords that they have here: {string.Join(", ", _passwordsToCheck.Select(Quote))}. "
+                + "If an earlier import created them, their passwords may still have to be set");
         }
     }
 
@@ -80,11 +89,11 @@ internal sealed class AccountImport(Session session, EtcdClient source, EtcdClie
             }
             else if (!others.SequenceEqual(roles))
             {
-                Report($"user {Quote(name)} exists here with other roles, and was not changed. Delete it and import again, or set its roles");
+                ReportDifference($"user {Quote(name)}", "roles", _copied?.Users.GetValueOrDefault(name)?.SequenceEqual(roles) == false);
             }
             else if (_copied is null)
             {
-                session.Note($"user {Quote(name)} exists here already, and keeps the password that it has here, if any");
+                _passwordsToCheck.Add(name);
             }
         }
 
@@ -92,7 +101,8 @@ internal sealed class AccountImport(Session session, EtcdClient source, EtcdClie
         {
             if (!isSame)
             {
-                Report($"role {Quote(name)} exists here with other permissions, and was not changed. Delete it and import again, or set its permissions");
+                bool hasChanged = _copied?.Roles.GetValueOrDefault(name) is { } before && !Accounts.AreSame(before, wanted.Roles[name]);
+                ReportDifference($"role {Quote(name)}", "permissions", hasChanged);
             }
 
             return isSame;
@@ -174,6 +184,14 @@ internal sealed class AccountImport(Session session, EtcdClient source, EtcdClie
             Report($"{what} was not copied: {e.Message}");
             return false;
         }
+    }
+
+    /// <param name="hasChanged">True if the source has changed the account since it was copied.</param>
+    private void ReportDifference(string account, string what, bool hasChanged)
+    {
+        _isOutdated |= hasChanged;
+        Report((hasChanged ? $"{account} got other {what} in the source during the import, and has not got them here"
+            : $"{account} exists here with other {what}, and was not changed") + $". Delete it here and import again, or set its {what}");
     }
 
     private void Report(string problem)

@@ -34,12 +34,19 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
         : new EtcdCredentials(session.Tls, User: null) { Token = session.Authorization?.Parameter };
 
     /// <summary>Reads the variables that <c>etcdctl</c> uses.</summary>
-    /// <exception cref="UsageException">A file cannot be used.</exception>
+    /// <exception cref="UsageException">A file cannot be used, or a user has no password.</exception>
     public static EtcdCredentials Read(Func<string, string?> environment)
     {
         string? Variable(string name) => environment("ETCDCTL_" + name) is { Length: > 0 } value ? value : null;
+        string? user = (Variable("USER"), Variable("PASSWORD")) switch
+        {
+            (null, _) => null,
+            (var name, { } password) => $"{name}:{password}",
+            (var both, null) => both.Contains(':', StringComparison.Ordinal)
+                ? both : throw new UsageException("ETCDCTL_USER has no password. Set it to NAME:PASSWORD, or set ETCDCTL_PASSWORD too"),
+        };
         return new EtcdCredentials(
-            TlsFiles.Read(("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"), Variable("CACERT"), Variable("CERT"), Variable("KEY")), Variable("USER"))
+            TlsFiles.Read(("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"), Variable("CACERT"), Variable("CERT"), Variable("KEY")), user)
         {
             TlsOptionNames = "ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY",
         };

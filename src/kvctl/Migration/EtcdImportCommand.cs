@@ -130,13 +130,18 @@ internal static class EtcdImportCommand
             session.Note("something still writes to etcd, and its latest changes are not copied. Stop it, and run the same command again");
         }
 
+        string verdict = result switch
+        {
+            { Different: > 0 } => $"{TextFormat.Count(different.Count, "key")} differ. Does something still write to one of them?",
+            { Accounts.Outdated: true } => "the keys are equal, but users or roles changed in etcd after they were copied. See the warnings above",
+            { Accounts.Problems.Count: > 0 } => "the keys of both stores are equal, but not their users and roles. See the warnings above",
+            _ => "both stores are equal",
+        };
         session.Print(session.IsJson
             ? Json.Line(result, MigrationJson.Default.EtcdImportOutput)
             : $"{TextFormat.Count(result.Keys, "key")} copied, {TextFormat.Count(result.Changes, "change")} followed, "
-                + $"{TextFormat.Count(result.Leases, "lease")}; "
-                + (different.Count == 0
-                    ? "both stores are equal\n" : $"{TextFormat.Count(different.Count, "key")} differ. Does something still write to one of them?\n"));
-        return different.Count == 0 && (isOnce || !result.StillWritten) ? ExitCode.Ok : ExitCode.CheckFailed;
+                + $"{TextFormat.Count(result.Leases, "lease")}; {verdict}\n");
+        return different.Count == 0 && (isOnce || !result.StillWritten) && result.Accounts?.Outdated != true ? ExitCode.Ok : ExitCode.CheckFailed;
     }
 }
 

@@ -28,7 +28,7 @@ internal static class ImportCommand
         var etcd = new Option<string?>("--from-etcd")
         {
             Description = "Instead of a file, copy a running etcd with its leases, users and roles, and follow its changes until you press Ctrl-C. Uses "
-                + "ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_USER.",
+                + "ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD.",
             HelpName = "URL,…",
         };
         var once = new Option<bool>("--once") { Description = "Copy etcd and stop, instead of following it." };

@@ -18,8 +18,11 @@ internal sealed record EtcdImportOutput(long Keys, long Leases, long Changes, lo
 
 /// <param name="Users">How many users were created.</param>
 /// <param name="PasswordsToSet">The new users whose passwords etcd did not reveal.</param>
+/// <param name="PasswordsToCheck">The users that the target already had, perhaps from an earlier import.</param>
 /// <param name="Problems">What was left out, and why.</param>
-internal sealed record AccountImportOutput(int Users, int Roles, IReadOnlyList<string> PasswordsToSet, IReadOnlyList<string> Problems);
+/// <param name="Outdated">True if the source changed or deleted an account after it was copied, so that the target may allow more.</param>
+internal sealed record AccountImportOutput(
+    int Users, int Roles, IReadOnlyList<string> PasswordsToSet, IReadOnlyList<string> PasswordsToCheck, IReadOnlyList<string> Problems, bool Outdated);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(ImportOutput))]

@@ -35,7 +35,7 @@ internal static class ProtectionCheck
         if (lost.HasFlag(Protections.Authentication))
         {
             warnings.Add($"warning: the source has authentication, but {destination.Name} does not, so anybody who can connect can read and change the copy. "
-                + "Make sure that it has the users and roles, with their passwords, and run kvctl auth enable");
+                + "Make sure that it has the users and roles, with their passwords, and run kvctl auth enable, or for etcd, etcdctl auth enable");
         }
         else if (lost.HasFlag(Protections.ClientCertificates) && !kept.HasFlag(Protections.Authentication))
         {

@@ -153,8 +153,9 @@ internal static class MirrorCutover
         }
         catch (EtcdException e) when (e.Code == StatusCode.ResourceExhausted)
         {
-            throw new MirrorException($"the mirror is fenced, but keys with a lease do not expire yet, because their new lease was refused: {e.Message}. "
-                + "If the destination is full, raise its quota or delete some keys. Then run kvctl mirror promote without a source");
+            throw new MirrorException("the mirror is fenced, but some keys with a lease do not expire yet, because their new lease was refused: "
+                + $"{e.Message.TrimEnd('.')}. The others may have begun to expire. If the destination is full, raise its quota or delete some keys. If the "
+                + "user has too many leases, raise clientLeasesMax with kvctl settings. Then run kvctl mirror promote without a source");
         }
 
         return await destination.UpdateAsync(

@@ -15,7 +15,8 @@ internal sealed record Standby(MirrorStatus Status, bool IsAbandoned)
     /// <summary>What the state means for clients, in whole sentences. It names no key.</summary>
     public string Description =>
         $"The cluster is an unpromoted standby for {(Status.Prefix is [] ? "all keys" : $"the prefix '{TerminalEscaper.Line(Status.Prefix)}'")}"
-        + $" ({Status.State}{(IsAbandoned ? ", but no mirror is working" : "")}). Clients must not write there, and keys with a lease do not expire.";
+        + $" ({Status.State}{(IsAbandoned ? ", but no mirror is working" : "")}). Clients must not write there, and "
+        + (Status.Checkpoint.State == MirrorState.Following ? "keys with a lease do not expire." : "some keys with a lease may not expire.");
 
     /// <summary>The command that promotes the copy.</summary>
     public string PromoteCommand => $"kvctl mirror promote --prefix {TextFormat.ShellWord(TerminalEscaper.Line(Status.Prefix))}";

@@ -65,10 +65,32 @@ public sealed class ImportTests(SharedCluster shared)
         Assert.Equal(0, code);
         Assert.All(["copied 1 user and 1 role", "role 'wider' exists here", "role 'admin' exists here", "user 'taken' exists here with other", "for: 'app'."],
             text => Assert.Contains(text, printed, StringComparison.Ordinal));
+        Assert.Contains("but not their users and roles", printed, StringComparison.Ordinal);
         Assert.Equal(["new", "same"], (await target.CallAsync(EtcdMethods.UserGet, new AuthNameRequest { Name = "app" })).Roles!);
         Assert.Null((await target.CallAsync(EtcdMethods.UserGet, new AuthNameRequest { Name = "taken" })).Roles);
         Assert.Equal(["Read app/ app0", "Write k "], (await target.CallAsync(EtcdMethods.RoleGet, new AuthRoleRequest { Role = "new" })).Perm!
             .Select(permission => $"{permission.PermType} {Text(permission.Key)} {Text(permission.RangeEnd)}"));
+    }
+
+    [Fact]
+    public async Task Import_PermissionRevokedWhileItFollows_FailsAndNamesTheRole()
+    {
+        using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
+        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress));
+        await AddRoleAsync(source, "app", new Permission { Key = Bytes("secret") });
+        await AddUserAsync(source, "web", "app");
+        string[] arguments = ["import", "--from-etcd", from.Nodes[0].ClientAddress, "--endpoints", to.Nodes[0].ClientAddress];
+        using IRunningProgram import = InProcessKvctl.Start(arguments);
+        await Eventually.HoldsAsync("the import follows", () => Task.FromResult(import.Output.Contains("following the changes")), () => import.Output);
+
+        await source.CallAsync(EtcdMethods.RoleRevokePermission, new AuthRoleRequest { Role = "app", Key = Bytes("secret") });
+        import.Terminate();
+
+        Assert.Equal(6, await import.ExitCodeAsync());
+        Assert.Contains("role 'app' got other permissions in the source during the import", import.Output, StringComparison.Ordinal);
+        Assert.DoesNotContain("both stores are equal", import.Output, StringComparison.Ordinal);
+        string again = (await InProcessKvctl.RunAsync([.. arguments, "--once", "-o", "json"])).Output;
+        Assert.Contains("\"passwordsToCheck\":[\"web\"]", again, StringComparison.Ordinal);
     }
 
     // etcd 3.4.23 and 3.5.30 accept an empty password, so a copied user must not get one.

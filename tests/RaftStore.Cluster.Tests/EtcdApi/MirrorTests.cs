@@ -114,7 +114,7 @@ public sealed class MirrorTests
 
         using IRunningProgram refused = StartKvctl(to, "mirror", "promote", "--prefix", "p/");
         Assert.Equal(3, await refused.ExitCodeAsync());
-        Assert.Contains("keys with a lease do not expire yet", refused.Output, StringComparison.Ordinal);
+        Assert.All(["some keys with a lease do not expire yet", "clientLeasesMax"], text => Assert.Contains(text, refused.Output, StringComparison.Ordinal));
 
         await target.PutAsync("p/large", "");
         using IRunningProgram finished = StartKvctl(to, "mirror", "promote", "--prefix", "p/");
