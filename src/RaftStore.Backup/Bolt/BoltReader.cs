@@ -51,6 +51,9 @@ internal sealed class BoltReader
         }
     }
 
+    /// <summary>The offset after the last page.</summary>
+    public long EndBytes => _pageCount * _pageBytes;
+
     /// <summary>Passes a bucket's keys to a visitor, from the last to the first.</summary>
     /// <returns>False if there is no such bucket.</returns>
     public bool VisitBackwards(string bucket, BoltVisitor visitor)

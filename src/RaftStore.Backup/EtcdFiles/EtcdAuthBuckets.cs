@@ -81,9 +81,9 @@ public static class EtcdAuthBuckets
     /// <summary>Reads the three buckets, and adds a warning for each kind of difference from etcd.</summary>
     internal static void Read(BoltReader bolt, StateImporter state, List<string> warnings)
     {
-        (List<AuthRecord> narrowed, List<AuthRecord> locked) = ([], []);
+        List<AuthRecord> narrowed = [];
         bolt.VisitBackwards("authRoles", (key, value) => ReadRole(key, value, state, narrowed));
-        bolt.VisitBackwards("authUsers", (key, value) => ReadUser(key, value, state, locked));
+        bolt.VisitBackwards("authUsers", (key, value) => ReadUser(key, value, state));
         bolt.VisitBackwards("auth", (key, value) =>
         {
             if (key.SequenceEqual("authEnabled"u8) && (value is [0 or 1] ? value is [1] : throw new FormatException("authentication is neither on nor off")))
@@ -92,8 +92,8 @@ public static class EtcdAuthBuckets
             }
         });
         Warn(warnings, "permissions with an empty range or an unknown type were left out of the roles", narrowed, "They allowed nothing in etcd");
-        Warn(warnings, "RaftStore cannot check the passwords of", locked,
-            FormattableString.Invariant($"It needs bcrypt with a cost of at most {Bcrypt.MaxCost}. Set them again with kvctl user password"));
+        Warn(warnings, "RaftStore cannot check the passwords of", state.Auth.Accounts.Where(user => user.Secret == AuthAccount.LockedSecret),
+            FormattableString.Invariant($"The file has no bcrypt hash of cost {Bcrypt.MaxCost} or less for them. Set them again with kvctl user password"));
         if (state.Auth.IsEnabled && !state.Auth.Accounts.Any(user => user.HasBcryptHash && user.Roles.Contains(AuthRole.Root)))
         {
             warnings.Add("no user with the role root can log in with a password. Start the node with --tls-client-ca, and use a certificate in root's name");
@@ -136,7 +136,7 @@ public static class EtcdAuthBuckets
         return read;
     }
 
-    private static void ReadUser(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, StateImporter state, List<AuthRecord> locked)
+    private static void ReadUser(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, StateImporter state)
     {
         (string name, string hash, List<string> roles, bool hasNoPassword) = ("", "", [], false);
         for (ProtobufReader user = new(value); user.Next();)
@@ -154,12 +154,7 @@ public static class EtcdAuthBuckets
             }
         }
 
-        string secret = hasNoPassword ? "" : Bcrypt.IsUsable(hash) ? hash : AuthAccount.LockedSecret;
-        state.AddUser(CheckName(key, name), secret, roles);
-        if (secret == AuthAccount.LockedSecret && hash.Length > 0)
-        {
-            locked.Add(state.Auth.FindUser(name)!);
-        }
+        state.AddUser(CheckName(key, name), hasNoPassword ? "" : Bcrypt.IsUsable(hash) ? hash : AuthAccount.LockedSecret, roles);
     }
 
     private static string CheckName(ReadOnlySpan<byte> key, string name) =>

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
 using RaftStore.Backup.Bolt;
+using RaftStore.Kv;
 using RaftStore.Kv.Export;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.Store;
@@ -20,16 +21,17 @@ namespace RaftStore.Backup.EtcdFiles;
 /// <param name="Store">The state, which the caller must dispose; null if the file was only checked.</param>
 public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, AuthView Auth, int Leases, IReadOnlyList<string> Warnings, KvStore? Store)
 {
+    private const string AnnexIgnored = "RaftStore wrote this file, but its own part is ignored, because the file was cut short or etcd has used it. Tokens, "
+        + "administrative permissions, settings, quotas, locks, times, authors and passwords that etcd cannot check are lost. Use an intact copy if you can";
+
     /// <summary>True if <see cref="Read"/> is the reader for a file. False for RaftStore's own snapshots, also if an earlier version embedded one.</summary>
     /// <exception cref="DataDirectoryException">The file is damaged.</exception>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
     public static bool Recognizes(IFileSystem files, string path)
     {
         using IFile file = files.Open(path, FileOpenMode.Read);
-        using SnapshotFileReader? embedded = OpenEmbedded(files, path, file);
-        Span<byte> magic = stackalloc byte[sizeof(uint)];
-        return embedded?.ReadBlock().Span.StartsWith(StateAnnex.Magic)
-            ?? (file.Read(BoltFormat.HeaderBytes, magic) == magic.Length && BinaryPrimitives.ReadUInt32LittleEndian(magic) == EmbeddedSnapshot.DatabaseMagic);
+        using SnapshotFileReader? embedded = OpenEmbedded(files, path);
+        return embedded?.ReadBlock().Span.StartsWith(StateAnnex.Magic) ?? HasMagic(file, BoltFormat.HeaderBytes, EmbeddedSnapshot.DatabaseMagic);
     }
 
     /// <summary>Checks and reads a file, a page at a time. Free pages and buckets about etcd's members are covered only by the SHA-256.</summary>
@@ -48,10 +50,12 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
                 "the snapshot does not end with its SHA-256, so it may be incomplete. If it is a copy of etcd's member/snap/db, add --skip-hash-check");
         }
 
-        using SnapshotFileReader? annex = OpenEmbedded(files, path, file);
+        using SnapshotFileReader? annex = OpenEmbedded(files, path);
         if (skipsHash || EmbeddedSnapshot.HashMatches(file, progress))
         {
-            return ReadBuckets(bolt, annex, path, checksOnly);
+            EtcdSnapshot read = ReadBuckets(bolt, annex, path, checksOnly);
+            return annex is null && HasMagic(file, bolt.EndBytes, SnapshotFormat.HeaderMagic)
+                ? read with { Warnings = [AnnexIgnored, .. read.Warnings] } : read;
         }
 
         // The hash cannot say where the damage is, but the pages may.
@@ -69,9 +73,14 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
     }
 
     /// <summary>A file that etcd has used has lost its hash, so a stale annex is never found.</summary>
-    private static SnapshotFileReader? OpenEmbedded(IFileSystem files, string path, IFile file) =>
-        EmbeddedSnapshot.HasHash(file) && EmbeddedSnapshot.Find(file).Start > 0
-            ? SnapshotFileReader.OpenBackup(files.Open(path, FileOpenMode.Read), path) : null;
+    private static SnapshotFileReader? OpenEmbedded(IFileSystem files, string path) =>
+        EmbeddedSnapshot.IsIn(files, path) ? SnapshotFileReader.OpenBackup(files.Open(path, FileOpenMode.Read), path) : null;
+
+    private static bool HasMagic(IFile file, long at, uint magic)
+    {
+        Span<byte> found = stackalloc byte[sizeof(uint)];
+        return file.Read(at, found) == found.Length && BinaryPrimitives.ReadUInt32LittleEndian(found) == magic;
+    }
 
     private static EtcdSnapshot ReadBuckets(BoltReader bolt, SnapshotFileReader? annex, string path, bool checksOnly)
     {
@@ -98,6 +107,11 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
             if (keys.Orphans > 0)
             {
                 warnings.Add(FormattableString.Invariant($"keys whose lease is missing from the file: {keys.Orphans}. As in etcd, they will not expire"));
+            }
+
+            if (annex is null && keys.LargestValueBytes > KvLimits.Default.MaxValueBytes)
+            {
+                warnings.Add(FormattableString.Invariant($"a value has {keys.LargestValueBytes} bytes. To write it again, raise the setting valueBytesMax"));
             }
 
             (KvStore? store, KvSnapshotInfo facts) = state.Complete(keys.Revision);
@@ -133,6 +147,8 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
         public long Revision { get; private set; } = 1;
 
         public long Orphans { get; private set; }
+
+        public int LargestValueBytes { get; private set; }
 
         public void NoteCompaction(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
         {
@@ -177,6 +193,7 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
             {
                 bool isOrphan = lease != 0 && !state.HasLease(lease);
                 Orphans += isOrphan ? 1 : 0;
+                LargestValueBytes = Math.Max(LargestValueBytes, value.Length);
                 _keyAndValue.ResetWrittenCount();
                 _keyAndValue.Write(key);
                 _keyAndValue.Write(value);

@@ -34,6 +34,14 @@ public static class EmbeddedSnapshot
         return Find(file).End != file.LengthBytes && !HashMatches(file, progress: null);
     }
 
+    /// <summary>True if the file has an embedded snapshot.</summary>
+    /// <exception cref="StorageIoException">The file cannot be read.</exception>
+    public static bool IsIn(IFileSystem files, string path)
+    {
+        using IFile file = files.Open(path, FileOpenMode.Read);
+        return HasHash(file) && Find(file).Start > 0;
+    }
+
     /// <summary>True if the file's length shows that it ends with a SHA-256. etcd's tools decide in the same way.</summary>
     internal static bool HasHash(IReadableFile file) => file.LengthBytes % UnitBytes == SnapshotFormat.HashBytes;
 

@@ -55,7 +55,7 @@ internal static class SnapshotFormat
     private const int FixedHeaderBytes = 48;
     private const int ChecksumBytes = 4;
     private const ushort Format = 2;
-    private const uint HeaderMagic = 0x4E535352;  // "RSSN"
+    internal const uint HeaderMagic = 0x4E535352;  // "RSSN"
     private const uint TrailerMagic = 0x45535352; // "RSSE"
     private const string Suffix = ".snap";
 

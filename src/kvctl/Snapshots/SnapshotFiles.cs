@@ -24,6 +24,12 @@ internal sealed record RestoreTarget(string Data, string Name, string Peer, long
 /// <summary><c>snapshot inspect</c> and <c>snapshot restore</c>: work on snapshot files, without any node.</summary>
 internal static class SnapshotFiles
 {
+    private const string NoUsersForEtcd = "an earlier version of RaftStore wrote it, so etcd will have no users and be open to everybody. To keep the users, "
+        + "restore RaftStore from it, and save again";
+
+    private const string NoProtection = "authentication is off, and a snapshot holds no TLS settings, so the new cluster is open to everybody. If etcd "
+        + "required client certificates, start each node with --tls-cert, --tls-key, --tls-client-ca and --tls-client-auth required";
+
     /// <param name="skipsHash">True to accept a file of etcd without a matching SHA-256.</param>
     public static int Inspect(Session session, string file, bool skipsHash, CancellationToken cancellationToken) =>
         WithFile(session, file, (files, path, progress) =>
@@ -43,7 +49,8 @@ internal static class SnapshotFiles
                 return ExitCode.CheckFailed;
             }
 
-            Warn(session, etcd is null ? [] : EtcdAuthBuckets.FindLosses(etcd.Auth).Select(loss => $"if you restore etcd from this file: {loss}"));
+            IEnumerable<string> losses = etcd is not null ? EtcdAuthBuckets.FindLosses(etcd.Auth) : EmbeddedSnapshot.IsIn(files, path) ? [NoUsersForEtcd] : [];
+            Warn(session, losses.Select(loss => $"if you restore etcd from this file: {loss}"));
             session.Print(session.IsJson ? ToJson(file, backup) : Text(backup) + Verdict(skipsHash));
             return ExitCode.Ok;
         }, cancellationToken);
@@ -57,7 +64,7 @@ internal static class SnapshotFiles
             EtcdSnapshot? etcd = EtcdSnapshot.Recognizes(files, path) ? EtcdSnapshot.Read(files, path, checksOnly: false, skipsHash, progress) : null;
             BackupFile? backup = etcd is null ? Read(files, path, reader => BackupFile.Check(reader, path, progress)) : etcd.Origin;
             using KvStore store = etcd?.Store ?? Read(files, path, reader => BackupFile.Load(reader, path, progress));
-            Warn(session, etcd?.Warnings ?? []);
+            Warn(session, etcd is { Origin: null, Auth.IsEnabled: false } ? [.. etcd.Warnings, NoProtection] : etcd?.Warnings ?? []);
             return CreateCluster(
                 session, target, backup?.Cluster ?? ClusterId.None, backup?.Metadata.LastIncluded ?? new EntryId(1, 1), store.Current.Revision, store);
         }, cancellationToken);

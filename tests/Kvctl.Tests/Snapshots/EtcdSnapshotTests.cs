@@ -167,10 +167,34 @@ public sealed class EtcdSnapshotTests : IDisposable
         Assert.Matches("(?s)passwords of 'admin'.*refuse 'ci'.*roles 'ops'.*no user with the role root", (await RunAsync("inspect", Saved)).Error);
 
         // After etcd has used the file, the annex may still be there. It is out of date.
-        AuthView etcd = (await RestoreAsync(file[..^32], "--skip-hash-check")).View.Table<AuthView>();
+        (Shell.Ran ran, KvView view) = await RestoreAsync(file[..^32], "--skip-hash-check");
+        Assert.Matches("(?s)its own part is ignored.*passwords of 'admin'", ran.Error);
+        AuthView etcd = view.Table<AuthView>();
         AuthAccount admin = Assert.Single(etcd.Accounts);
         Assert.Equal((true, AuthAccount.LockedSecret, "ops,root"), (etcd.IsEnabled, admin.Secret, string.Join(',', admin.Roles)));
         Assert.Equal(["\0  Read"], Permissions(etcd.FindRole("ops")!));
+    }
+
+    [Fact]
+    public async Task Inspect_FileOfAnEarlierVersion_WarnsThatEtcdWouldBeOpen()
+    {
+        Shell.Ran ran = await RunAsync("inspect", PathOf("raftstore-63842dad"));
+
+        Assert.Equal(0, ran.Code);
+        Assert.Contains("etcd will have no users and be open", ran.Error, StringComparison.Ordinal);
+    }
+
+    // kubeadm's etcd has no users, and is protected only by client certificates.
+    [Fact]
+    public async Task Restore_WithoutAuthenticationAndWithALargeValue_WarnsOfBoth()
+    {
+        using KvStore store = new();
+        Apply(store, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("valueBytesMax")!, 2 << 20)]));
+        Apply(store, PutCommand.Encode("k"u8, new byte[2 << 20]));
+        byte[] file = await SaveAsync(store);
+
+        Assert.Matches("(?s)2097152 bytes.*valueBytesMax.*--tls-client-auth required", (await RestoreAsync(file[..^300], "--skip-hash-check")).Ran.Error);
+        Assert.DoesNotContain("warning", (await RestoreAsync(file)).Ran.Error, StringComparison.Ordinal);
     }
 
     [Fact]
