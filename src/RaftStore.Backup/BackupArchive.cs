@@ -25,6 +25,9 @@ public sealed class BackupArchive : IDisposable
     private readonly BackupTarget _target;
     private readonly BackupKeys? _keys;
 
+    // If true, the target also shows deleted files. The cluster may have given those up, or pruned them, but they can be restored.
+    private readonly bool _showsDeleted;
+
     /// <summary>Validates the arguments and reads the key file. Does not access the backup directory or S3.</summary>
     /// <param name="location">A directory, or <c>s3://BUCKET/PREFIX</c>.</param>
     /// <param name="s3Endpoint">The URL of an S3-compatible server; null for Amazon S3.</param>
@@ -51,6 +54,7 @@ public sealed class BackupArchive : IDisposable
         {
             Location = S3Scheme + string.Join('/', [bucket, .. folders]);
             _target = new S3Target(bucket, string.Concat(folders.Select(folder => folder + "/")), endpoint, cancellation, versionAt);
+            _showsDeleted = versionAt is not null;
         }
         else
         {
@@ -320,7 +324,7 @@ public sealed class BackupArchive : IDisposable
             Find(backup with { IsVerified = true }, backups, missing);
         }
 
-        long from = known is null ? named.FirstRevision
+        long from = _showsDeleted ? 0 : known is null ? named.FirstRevision
             : backups.LastOrDefault(backup => named.Keeps(backup) && !named.Lost.Contains(backup))?.Revision ?? named.FirstRevision;
         SortedSet<ArchiveFile> changes = new(Changes(cluster, from, long.MaxValue).Except(_failed), ArchiveFile.ByName);
         if (known is null && backups.Max is { } newestBackup)
@@ -340,7 +344,7 @@ public sealed class BackupArchive : IDisposable
         BackupManifest newest = missing.Count == 0 ? named : ReadManifest(cluster, out _)?.Merge(named) ?? named;
         return new BackupCatalog(cluster, [.. backups], [.. changes])
         {
-            Manifest = found,
+            Manifest = _showsDeleted ? found?.WithFound([.. backups, .. changes]) : found,
             Missing = [.. missing.Where(newest.Keeps).Order(ArchiveFile.ByName)],
             IsManifestLost = isDamaged || (found is null && changes.Max is { } last && LinkOf(last) is not null),
         };

@@ -64,6 +64,10 @@ public sealed record BackupManifest(ClusterId Cluster)
     public BackupManifest WithListed(IEnumerable<ArchiveFile> backups) =>
         this with { Backups = Backups.Union(backups.Where(backup => backup.IsVerified && !Repaired.Contains(backup))) };
 
+    /// <summary>Takes back the files that exist behind delete markers, whether they were lost or pruned.</summary>
+    public BackupManifest WithFound(IReadOnlyCollection<ArchiveFile> files) =>
+        (this with { Lost = Lost.Except(files), Repaired = Repaired.Except(files) }).WithListed(files);
+
     /// <summary>Adds files that are missing or damaged, unless they are pruned or repaired.</summary>
     public BackupManifest WithLost(IEnumerable<ArchiveFile> files) =>
         this with { Lost = Lost.Union(files.Where(file => Keeps(file) && !Repaired.Contains(file))) };

@@ -291,13 +291,19 @@ public sealed class S3BackupTests : IDisposable
         string id = (await client.Maintenance.ClusterAsync()).ClusterId!;
         long last = await PutAsync(client, "kept/", count: 10, valueBytes: 100_000);
         await StatusAsync(cluster, client, status => status.ArchivedRevision >= last);
-        cluster.Nodes[0].Kill();
         using S3Target bucket = Open(s3);
+
+        // The running node gives up the deleted backup, and says so in the newest manifest.
+        Array.ForEach([.. Paths("snapshots"), .. Paths("changes")], bucket.Delete);
+        await StatusAsync(cluster, client, status => status is { LastError: null, Backups: [var only] } && only.Revision == last);
+        cluster.Nodes[0].Kill();
         string[] paths = [$"{id}/manifest", .. Paths("snapshots"), .. Paths("changes")], source = [Target, "--s3-endpoint", s3.Endpoint];
 
         Array.ForEach(paths, bucket.Delete);
         Assert.Contains("--s3-version-at", (await Programs.TryRunAsync([.. Programs.Kvctl, "backup", "list", .. source])).Output, StringComparison.Ordinal);
         Assert.Contains($"revisions 1 to {last},", await KvctlAsync(["verify", .. source, "--s3-version-at", "now"]), StringComparison.Ordinal);
+        Assert.Contains(": 1 key", await KvctlAsync(["restore", .. source, "--s3-version-at", "now", "--revision", "2", "--data", $"{_directory}/early"]),
+            StringComparison.Ordinal);
 
         // A server may round the time of a version down to a second.
         string before = DateTime.UtcNow.ToString("O", CultureInfo.InvariantCulture);

@@ -101,6 +101,8 @@ internal sealed class S3Server : IDisposable
         }, () => Output);
         if (IsLocked)
         {
+            // A SeaweedFS that is still starting may create the bucket without versioning.
+            await (_program == "weed" ? EnableVersioningAsync() : Task.CompletedTask);
             await ConfigureAsync("object-lock", "ObjectLockConfiguration",
                 "<ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>");
         }
