@@ -1,7 +1,6 @@
 using RaftStore.Kv.Archive;
 using RaftStore.Kv.Store;
 using RaftStore.Node.Recovery;
-using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Backup;
 

@@ -2,7 +2,6 @@ using RaftStore.Backup;
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Kv.Archive;
-using RaftStore.Node;
 
 namespace RaftStore.Services.Backup;
 

@@ -1,5 +1,4 @@
 using RaftStore.Etcd;
-using RaftStore.Kvctl.Migration;
 
 namespace RaftStore.Kvctl.Mirroring;
 

@@ -81,7 +81,7 @@ public sealed class ClockProposerTests
         TestNode second = cluster.RunUntilLeader();
         WriteAndReadTime(cluster, second);
 
-        Assert.Equal((errorMs > 0, false), (second.Replica.View!.IsTimeInDoubt(2), second.Replica.View.IsTimeInDoubt(3)));
+        Assert.Equal((errorMs > 0, false), (second.Replica.View!.IsTimeInDoubt(2), second.Replica.View!.IsTimeInDoubt(3)));
     }
 
     [Fact]
