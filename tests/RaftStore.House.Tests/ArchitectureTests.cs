@@ -12,7 +12,7 @@ namespace RaftStore.House.Tests;
 public sealed class ArchitectureTests
 {
     /// <summary>Despite its namespace, the password hasher comes from Microsoft.Extensions.Identity.Core, which needs no ASP.NET Core.</summary>
-    private const string AspNetCore = @"Microsoft\.AspNetCore\.(?!Identity\.I?PasswordHasher)";
+    private const string AspNetCore = @"Microsoft\.AspNetCore\.(?!Identity\.I?Password(Hasher|VerificationResult))";
 
     private const string NodeHost = @"RaftStore\.Cluster\.Hosting\.NodeHost\b";
 

@@ -1,6 +1,7 @@
 using System.Net.Security;
 using Grpc.Net.Client;
 using RaftStore.Client;
+using RaftStore.Contracts.Tls;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -53,13 +54,16 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
     }
 
     /// <summary>Credentials that trust the same CAs, but have no user, token or client certificate.</summary>
-    public EtcdCredentials ToAnonymous() => new(
-        new SslClientAuthenticationOptions
+    public EtcdCredentials ToAnonymous()
+    {
+        SslClientAuthenticationOptions tls = new();
+        if (Tls?.CertificateChainPolicy is { } policy)
         {
-            CertificateChainPolicy = Tls?.CertificateChainPolicy,
-            RemoteCertificateValidationCallback = Tls?.RemoteCertificateValidationCallback,
-        },
-        User: null);
+            tls.Trust(policy.CustomTrustStore);
+        }
+
+        return new EtcdCredentials(tls, User: null);
+    }
 
     /// <summary>Creates a channel that connects on first use.</summary>
     public GrpcChannel Connect(Uri endpoint)
