@@ -1,11 +1,20 @@
 #!/usr/bin/env bash
 # Measures RaftStore beside etcd on this machine: three nodes each, driven in
 # turn by the same gRPC client. Writes raw JSON, tables and plots. It takes
-# about eight minutes on two cores. Nothing else should run meanwhile.
+# about 25 minutes on two cores. Nothing else should run meanwhile.
 #
 #   scripts/bench.sh [--quick] [OPTION VALUE]…
 #
-#   --quick          small defaults, to try the script in under a minute
+#   --only LIST      the parts to run (all). Each replaces only its own results.
+#                    All but the first use mutual TLS:
+#       busy         throughput, latency, and cost against keys and watchers
+#       fleet        idle nodes, and cost against the number of quiet agents
+#       replicas     agents that connect to read replicas; RaftStore alone
+#       watches      many watches on different keys, and fan-out
+#       bulk         large values, a backup, a cold start and a new member
+#       cloud        agents, puts and gets with 2 ms more for each sync and 1 ms
+#                    between nodes. Needs strace 5.3 or later
+#   --quick          small defaults, to try a part in under a minute
 #   --dotnet-clients instead compares RaftStore.Client with dotnet-etcd on etcd,
 #                    in about a minute. Takes only --rounds and --seconds
 #   --read-replicas  instead measures the leader's CPU per put, with and without
@@ -16,34 +25,43 @@
 #   --clients LIST   clients of the closed loop (1,64,256)
 #   --rates LIST     puts per second in the open loop (500,1000,…,16000)
 #   --watchers LIST  watchers of one prefix (1,10,100,1000)
-#   --rounds N       rounds, of which the median counts (3)
+#   --agents LIST    sizes of the fleet (100,1000,3000,10000; replicas:
+#                    1000,3000; cloud: 1000). Each agent needs an open file
+#   --watches N      watches on different keys (30000)
+#   --objects N      objects of 4 kB in the part bulk (100000)
+#   --quiet S        how long to measure quiet clients (10)
+#   --rounds N       rounds, of which the median counts (busy: 3; the others: 1)
 #   --seconds S      length of a round (1.5); each rate runs three times as long
 #
 # ETCD       etcd 3.5 or later (the one on the PATH). Without etcd, or with
 #            ETCD=none, RaftStore is measured alone
 # RAFTSTORE  a server binary, such as a native build (this checkout's build)
 # DATA_DIR   a directory on the disk to measure (.build)
-# BASE_PORT  the first of 12 ports (9700)
+# BASE_PORT  the first of 24 ports (9700)
+# BENCH      a built RaftStore.VersusEtcd.dll (this checkout's build)
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-out=$REPO/bench/results keys=1000000 clients=1,64,256 rates=500,1000,2000,4000,8000,16000 watchers=1,10,100,1000 rounds=3 seconds=1.5
+out=$REPO/bench/results keys=1000000 clients=1,64,256 rates=500,1000,2000,4000,8000,16000 watchers=1,10,100,1000 seconds=1.5
+only='' rounds='' agents='' watches=30000 objects=100000 quiet=10
 [[ " $* " != *" --read-replicas "* ]] || watchers=10000 ETCD=none
 # A trial must not overwrite the published results.
-[[ " $* " != *" --quick "* ]] || out=$BUILD_DIR/bench-quick keys=5000 clients=1,64 rates=500,2000 watchers=1,10 rounds=1 seconds=0.2
+[[ " $* " != *" --quick "* ]] || out=$BUILD_DIR/bench-quick keys=5000 clients=1,64 rates=500,2000 watchers=1,10 rounds=1 seconds=0.2 \
+  agents=10,30 watches=1000 objects=1000 quiet=1
 
-mode=stores
-readonly NUMBER='[1-9][0-9]{0,8}'
+mode=parts
+readonly NUMBER='[1-9][0-9]{0,8}' PARTS='busy|fleet|replicas|watches|bulk|cloud'
 while (($# > 0)); do
   case $1 in
     --quick) shift && continue ;;
     --dotnet-clients) mode=dotnet-clients && shift && continue ;;
     --read-replicas) mode=read-replicas && shift && continue ;;
     --out) pattern='.+' wanted="a directory" ;;
-    --keys) pattern='[1-9][0-9]{3,8}' wanted="a number from 1000" ;;
+    --only) pattern="($PARTS)(,($PARTS))*" wanted="some of ${PARTS//|/,}" ;;
+    --keys | --watches | --objects) pattern='[1-9][0-9]{3,8}' wanted="a number from 1000" ;;
     --rounds) pattern=$NUMBER wanted="a number from 1" ;;
-    --clients | --rates | --watchers) pattern="$NUMBER(,$NUMBER)*" wanted="numbers such as 1,10,100" ;;
-    --seconds) pattern="$NUMBER(\.[0-9]+)?|0\.[1-9][0-9]*" wanted="a number from 0.1" ;;
+    --clients | --rates | --watchers | --agents) pattern="$NUMBER(,$NUMBER)*" wanted="numbers such as 1,10,100" ;;
+    --seconds | --quiet) pattern="$NUMBER(\.[0-9]+)?|0\.[1-9][0-9]*" wanted="a number from 0.1" ;;
     -h | --help) usage && exit 0 ;;
     *) die "$USAGE" "Unknown option '$1'; see scripts/bench.sh --help." ;;
   esac
@@ -53,7 +71,7 @@ while (($# > 0)); do
 done
 
 base_port=${BASE_PORT:-9700}
-[[ $base_port =~ ^$NUMBER$ && $base_port -le 65524 ]] || die "$USAGE" "BASE_PORT=$base_port is not a number from 1 to 65524."
+[[ $base_port =~ ^$NUMBER$ && $base_port -le 65512 ]] || die "$USAGE" "BASE_PORT=$base_port is not a number from 1 to 65512."
 server=${RAFTSTORE:-}
 [[ -z $server || (-f $server && -x $server) ]] || die "$USAGE" "RAFTSTORE=$server is not a program."
 
@@ -70,16 +88,54 @@ elif ((BASH_REMATCH[2] * 100 + BASH_REMATCH[3] < 305)); then
 fi
 [[ $mode != dotnet-clients || -n $etcd ]] || die "$USAGE" "--dotnet-clients needs etcd."
 
+parts=${only:-${PARTS//|/,}}
+[[ $mode == parts ]] || parts=$mode
+if [[ $parts == *cloud* ]] && ! strace -f --seccomp-bpf -qq -o /dev/null -e trace=fdatasync true 2>/dev/null; then
+  needs="The part cloud delays syncs with strace. Install strace 5.3 or later, and allow ptrace (in a container: --cap-add SYS_PTRACE)."
+  [[ -z $only ]] || die "$USAGE" "$needs"
+  say "$needs Skipping that part."
+  parts=${parts%,cloud}
+fi
+program=${BENCH:-}
+[[ -z $program || -f $program ]] || die "$USAGE" "BENCH=$program is not a file."
+
+# Prints the sizes of the fleet in part $1.
+agents_of() {
+  case $1 in
+    fleet) echo "${agents:-100,1000,3000,10000}" ;;
+    replicas) echo "${agents:-1000,3000}" ;;
+    cloud) echo "${agents:-1000}" ;;
+  esac
+}
+
+for part in ${parts//,/ }; do
+  files=$(($(agents_of "$part" | tr , '\n' | sort -n | tail -1) + 500))
+  [[ $(ulimit -Hn) == unlimited || $(ulimit -Hn) -ge $files ]] ||
+    die "$USAGE" "The part $part needs $files open files. Raise the hard limit (ulimit -Hn), or choose fewer --agents."
+done
+
 require_dotnet
 if [[ -z $server ]]; then
   ensure_product_built
   server=$(current_build)/raftstore/raftstore.dll
 fi
-say "Building the benchmark …"
-project=$REPO/bench/RaftStore.VersusEtcd
-with_build_lock quietly dotnet_build "$project" -c Release || die "$WRAPPER_FAILED" "The build failed; its output is above."
+if [[ -z $program ]]; then
+  say "Building the benchmark …"
+  project=$REPO/bench/RaftStore.VersusEtcd
+  with_build_lock quietly dotnet_build "$project" -c Release || die "$WRAPPER_FAILED" "The build failed; its output is above."
+  program=$project/bin/Release/net10.0/RaftStore.VersusEtcd.dll
+fi
 
-# The data does not go to the temporary directory: that is often in memory, where a sync costs nothing.
-exec dotnet "$project/bin/Release/net10.0/RaftStore.VersusEtcd.dll" \
-  "{\"keys\":$keys,\"clients\":[$clients],\"rates\":[$rates],\"watchers\":[$watchers],\"rounds\":$rounds,\"seconds\":$seconds}" \
-  "$out" "${DATA_DIR:-$BUILD_DIR}" "$base_port" "$server" "$etcd" "$mode"
+code=0
+trap 'kill $! 2>/dev/null; wait; exit 130' INT TERM HUP
+for part in ${parts//,/ }; do
+  say "Running $part …"
+  default_rounds=1
+  [[ $mode == parts && $part != busy ]] || default_rounds=3
+  settings="\"keys\":$keys,\"clients\":[$clients],\"rates\":[$rates],\"watchers\":[$watchers],\"rounds\":${rounds:-$default_rounds},\"seconds\":$seconds"
+  settings+=",\"agents\":[$(agents_of "$part")],\"watches\":$watches,\"objects\":$objects,\"quietSeconds\":$quiet"
+  # The data does not go to the temporary directory: that is often in memory, where a sync costs nothing.
+  dotnet "$program" "{$settings}" "$out" "${DATA_DIR:-$BUILD_DIR}" "$base_port" "$server" "$etcd" "$part" &
+  wait $! || code=1
+done
+exit "$code"

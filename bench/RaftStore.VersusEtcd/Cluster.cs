@@ -17,14 +17,9 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly Lock _lock = new();
-    private readonly Process?[] _nodes = new Process?[Store.NodeCount];
-    private readonly GrpcChannel[] _channels = [.. Enumerable.Range(0, Store.NodeCount).Select(node => GrpcChannel.ForAddress(store.ClientUrl(node), new()
-    {
-        HttpHandler = new SocketsHttpHandler { EnableMultipleHttp2Connections = true, UseProxy = false },
-        DisposeHttpClient = true,
-        InitialReconnectBackoff = RetryInterval,
-        MaxReconnectBackoff = RetryInterval,
-    }))];
+    private readonly Process?[] _nodes = new Process?[Store.MaxNodes];
+    private readonly GrpcChannel[] _channels = [.. Enumerable.Range(0, Store.MaxNodes).Select(node => Connect(store, node))];
+    private readonly List<DelayingRelay> _relays = [];
 
     private int _leader;
     private bool _isDisposed;
@@ -40,10 +35,21 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
     /// <summary>The CPU time of the node that <see cref="FindLeaderAsync"/> found.</summary>
     public TimeSpan LeaderCpuTime => Running(_leader).TotalProcessorTime;
 
+    /// <summary>The resident memory of all nodes together.</summary>
+    public long MemoryBytes => Nodes.Sum(node => node.WorkingSet64);
+
+    public long LeaderMemoryBytes => Running(_leader).WorkingSet64;
+
+    /// <summary>The file descriptors of all nodes together.</summary>
+    public int OpenFiles => Nodes.Sum(node => Directory.GetFileSystemEntries($"/proc/{node.Id}/fd").Length);
+
     private IEnumerable<Process> Nodes => Enumerable.Range(0, Store.NodeCount).Select(Running);
 
     /// <summary>Client 0 talks to the leader, so that the election does not decide a lone client's result. The others are spread evenly.</summary>
     public CallInvoker Client(int client) => _channels[(_leader + client) % Store.NodeCount].CreateCallInvoker();
+
+    /// <summary>A channel with a connection of its own. The caller disposes it.</summary>
+    public GrpcChannel Connect(int node) => Connect(store, node);
 
     /// <summary>Starts an empty cluster in place of the running one, and waits until every node serves.</summary>
     public async Task StartEmptyAsync()
@@ -55,8 +61,16 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
             throw new IOException($"Port {taken.Port} is in use. Choose others with BASE_PORT.");
         }
 
-        Enumerable.Range(0, Store.NodeCount).ToList().ForEach(Start);
-        await Task.WhenAll(Enumerable.Range(0, Store.NodeCount).Select(WaitUntilServingAsync));
+        lock (_lock)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            Directory.CreateDirectory(directory);
+            Certificates.Write(directory);
+            _relays.AddRange(Enumerable.Range(0, store.IsDelayed ? Store.MaxNodes : 0)
+                .Select(node => new DelayingRelay(store.RelayPort(node), store.PeerPort(node), Cloud.LinkDelay)));
+        }
+
+        await RestartAllAsync();
     }
 
     public async Task FindLeaderAsync()
@@ -69,14 +83,20 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
     }
 
     /// <summary>Kills a follower with SIGKILL, and returns the time from its next start to its first linearizable read.</summary>
-    public async Task<TimeSpan> RestartFollowerAsync()
+    public Task<TimeSpan> RestartFollowerAsync() => RestartAsync([(_leader + 1) % Store.NodeCount]);
+
+    /// <summary>The same for all nodes at once: the time lasts until each has served a read.</summary>
+    public Task<TimeSpan> RestartAllAsync() => RestartAsync([.. Enumerable.Range(0, Store.NodeCount)]);
+
+    /// <summary>Adds an empty node, and returns the time from its start to its first linearizable read.</summary>
+    public async Task<TimeSpan> JoinAsync()
     {
-        int follower = (_leader + 1) % Store.NodeCount;
-        Kill(follower);
-        long start = Stopwatch.GetTimestamp();
-        Start(follower);
-        await WaitUntilServingAsync(follower);
-        return Stopwatch.GetElapsedTime(start);
+        if (store.NeedsMemberAdd)
+        {
+            await Client(0).CallAsync(EtcdMethods.MemberAdd, new MemberAddRequest { PeerUrls = [store.PeerUrl(Store.NewNode)] });
+        }
+
+        return await RestartAsync([Store.NewNode]);
     }
 
     /// <summary>Memory and disk of the node that uses the most.</summary>
@@ -88,6 +108,21 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
             .Max(node => node.EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Exists ? file.Length : 0)) / 1048576.0,
     };
 
+    /// <summary>Kills the nodes, and deletes their data.</summary>
+    public void Wipe()
+    {
+        lock (_lock)
+        {
+            Enumerable.Range(0, Store.MaxNodes).ToList().ForEach(Kill);
+            _relays.ForEach(relay => relay.Dispose());
+            _relays.Clear();
+            if (Directory.Exists(directory))
+            {
+                Directory.Delete(directory, recursive: true);
+            }
+        }
+    }
+
     public void Dispose()
     {
         lock (_lock)
@@ -98,12 +133,35 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
         }
     }
 
+    private static GrpcChannel Connect(Store store, int node) => GrpcChannel.ForAddress(store.ClientUrl(node), new()
+    {
+        HttpHandler = new SocketsHttpHandler
+        {
+            EnableMultipleHttp2Connections = true,
+            UseProxy = false,
+            PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
+            SslOptions = Certificates.ClientOptions(),
+        },
+        DisposeHttpClient = true,
+        InitialReconnectBackoff = RetryInterval,
+        MaxReconnectBackoff = RetryInterval,
+    });
+
+    private async Task<TimeSpan> RestartAsync(int[] nodes)
+    {
+        Array.ForEach(nodes, Kill);
+        long start = Stopwatch.GetTimestamp();
+        Array.ForEach(nodes, Start);
+        await Task.WhenAll(nodes.Select(WaitUntilServingAsync));
+        return Stopwatch.GetElapsedTime(start);
+    }
+
     private string LogPath(int node) => Path.Combine(directory, $"n{node}.log");
 
     // Linux shares the CPU between sessions first, so every node gets its own, as a service has. Both execs keep the process id.
     private void Start(int node)
     {
-        string[] command = [.. store.Command, .. store.Flags(store, node, Path.Combine(directory, $"n{node}"))];
+        string[] command = [.. store.IsDelayed ? Cloud.SlowSyncs : [], .. store.Command, .. store.Flags(store, node, Path.Combine(directory, $"n{node}"))];
         ProcessStartInfo start = new("bash", ["-c", """exec setsid "$@" </dev/null >>"$0" 2>&1""", LogPath(node), .. command]);
 
         // Both stores read settings from the environment, which the report would not show.
@@ -111,7 +169,6 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
-            Directory.CreateDirectory(directory);
             _nodes[node] = Process.Start(start);
         }
     }
@@ -152,15 +209,6 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
             _nodes[node] = null;
             process?.Kill();
             process?.WaitForExit();
-        }
-    }
-
-    private void Wipe()
-    {
-        Enumerable.Range(0, Store.NodeCount).ToList().ForEach(Kill);
-        if (Directory.Exists(directory))
-        {
-            Directory.Delete(directory, recursive: true);
         }
     }
 }

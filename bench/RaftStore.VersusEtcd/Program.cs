@@ -1,10 +1,11 @@
 using System.Globalization;
+using System.Runtime;
 using System.Runtime.InteropServices;
 using System.Text.Json;
 using Grpc.Core;
 using RaftStore.VersusEtcd;
 
-if (args is not [string json, string output, string dataRoot, string port, string server, string etcd, .. var mode])
+if (args is not [string json, string output, string dataRoot, string port, string server, string etcd, string mode])
 {
     Console.Error.WriteLine("Run scripts/bench.sh, which starts this program.");
     return 2;
@@ -13,7 +14,12 @@ if (args is not [string json, string output, string dataRoot, string port, strin
 Settings settings = JsonSerializer.Deserialize<Settings>(json, Results.Json)!;
 int basePort = int.Parse(port, CultureInfo.InvariantCulture);
 Store[] stores = [Store.RaftStore(server, basePort), .. etcd.Length > 0 ? [Store.Etcd(etcd, basePort + Store.PortCount)] : Array.Empty<Store>()];
-stores = mode is ["read-replicas"] ? [stores[0], stores[0].ReadReplicas()] : stores;
+Part part = Enum.TryParse(mode, ignoreCase: true, out Part named) ? named : Part.Busy;
+stores = [.. stores.Select(store => store with { HasTls = part != Part.Busy, IsDelayed = part == Part.Cloud })];
+stores = mode is "read-replicas" || part == Part.Replicas ? [stores[0], stores[0].ReadReplicas()] : stores;
+
+// Background collections take CPU from the servers. But a blocking one would stop thousands of agents for seconds.
+GCSettings.LatencyMode = part is Part.Fleet or Part.Replicas or Part.Cloud ? GCLatencyMode.SustainedLowLatency : GCLatencyMode.Batch;
 Cluster[] clusters = [.. stores.Select(store => new Cluster(store, Path.Combine(dataRoot, $"bench-{Environment.ProcessId}-{store.Name}")))];
 
 // The nodes have sessions of their own, so a Ctrl-C does not reach them.
@@ -29,30 +35,31 @@ using PosixSignalRegistration terminate = PosixSignalRegistration.Create(PosixSi
 using PosixSignalRegistration hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Stop);
 
 List<Sample> samples = [];
+string? delays = null;
 bool isComplete = false;
 try
 {
     Directory.CreateDirectory(dataRoot);
-    if (mode is ["dotnet-clients"])
+    if (mode is "dotnet-clients")
     {
         await new ClientComparison(settings.Rounds, TimeSpan.FromSeconds(settings.Seconds)).RunAsync(raftStore: clusters[0], etcd: clusters[1]);
     }
-    else if (mode is ["read-replicas"])
+    else if (mode is "read-replicas")
     {
         await new ReplicaWatchers(settings, voters: clusters[0], replicas: clusters[1]).RunAsync();
     }
     else
     {
         Directory.CreateDirectory(output);
-        await new Comparison(settings, clusters, samples).RunAsync();
+        delays = part == Part.Cloud ? Cloud.Verify(dataRoot) : null;
+        await (part == Part.Busy ? new Comparison(settings, clusters, samples).RunAsync() : new Production(settings, samples).RunAsync(part, clusters));
     }
 
     isComplete = true;
 }
 catch (Exception) when (signalled is not null)
 {
-    Stop(null);
-    return 130;
+    // The signal has killed the nodes.
 }
 catch (Exception e)
 {
@@ -62,13 +69,20 @@ catch (Exception e)
 }
 
 Stop(null);
-if (samples.Count > 0)
+if (signalled is not null)
 {
-    Report.Write(new(DateOnly.FromDateTime(DateTime.UtcNow), Machine(), settings, [.. stores.Select(store => store.Info)], samples, isComplete), output);
-    Console.WriteLine($"The results are in {Path.Combine(output, Report.PageName)}");
+    return 130;
 }
 
-return isComplete ? 0 : 1;
+if (samples.Count > 0)
+{
+    StoreInfo[] measured = [.. stores.Take(part == Part.Replicas ? 1 : stores.Length).Select(store => store.Info)];
+    Report.Write(new(DateOnly.FromDateTime(DateTime.UtcNow), Machine(), settings, measured, samples, isComplete) { Part = part, Delays = delays }, output);
+    Console.WriteLine($"The results are in {Path.Combine(output, Report.PageOf(part))}");
+}
+
+// A failure of etcd is a result. One of RaftStore is also an error.
+return isComplete && !samples.Exists(sample => sample.Failure is not null && sample.Store == stores[0].Name) ? 0 : 1;
 
 string Machine()
 {

@@ -9,10 +9,11 @@ internal sealed class Recorder(Cluster cluster)
     private readonly List<double> _latenciesMs = [];
     private readonly TimeSpan _serverCpu = cluster.CpuTime;
     private readonly TimeSpan _clientCpu = Environment.CpuUsage.TotalTime;
-    private readonly long _start = Stopwatch.GetTimestamp();
     private int _errors;
 
-    public TimeSpan Elapsed => Stopwatch.GetElapsedTime(_start);
+    public long Start { get; } = Stopwatch.GetTimestamp();
+
+    public TimeSpan Elapsed => Stopwatch.GetElapsedTime(Start);
 
     /// <summary>Sends a request, and counts its latency from <paramref name="intended"/>, a value of <see cref="Elapsed"/>.</summary>
     /// <returns>False if it failed.</returns>

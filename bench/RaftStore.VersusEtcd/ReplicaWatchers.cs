@@ -91,10 +91,7 @@ internal sealed class ReplicaWatchers(Settings settings, Cluster voters, Cluster
                 WatchCreateRequest create = WatchesAll(watcher)
                     ? new() { Key = Requests.Prefix, RangeEnd = Requests.PrefixEnd, ProgressNotify = true }
                     : new() { Key = Requests.Key(watcher), ProgressNotify = true };
-                await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, end);
-                while (!(await Workloads.NextAsync(stream.ResponseStream)).Created)
-                {
-                }
+                await stream.CreateAsync(create);
             }
 
             return ReadAsync(stream.ResponseStream);
@@ -104,7 +101,7 @@ internal sealed class ReplicaWatchers(Settings settings, Cluster voters, Cluster
     {
         while (true)
         {
-            WatchResponse response = await Workloads.NextAsync(stream);
+            WatchResponse response = await stream.NextAsync();
             Interlocked.Add(ref _events, response.Events?.Count ?? 0);
         }
     }

@@ -53,11 +53,7 @@ internal static class Workloads
             for (int i = 0; i < rate * seconds && recorder.Elapsed.TotalSeconds < 1.5 * seconds; i++)
             {
                 TimeSpan intended = TimeSpan.FromSeconds((double)i / rate);
-                while ((intended - recorder.Elapsed).TotalMicroseconds is >= 1 and double early)
-                {
-                    _ = SleepMicroseconds((uint)early);
-                }
-
+                SleepUntil(recorder.Start, intended);
                 permits.Wait();
                 puts.Add(PutAsync(cluster.Client(i), intended));
             }
@@ -95,30 +91,28 @@ internal static class Workloads
         return (Stopwatch.GetElapsedTime(began), errors);
     }
 
-    /// <summary>Measures from the first put until every watcher, each on a stream of its own, has every event.</summary>
-    public static async Task<Dictionary<Metric, double>> FanOutAsync(Cluster cluster, int keys, int watchers)
+    /// <summary>Measures from the first put until every watcher has every event.</summary>
+    /// <param name="maxStreams">The watchers share this many streams. By default, each has its own.</param>
+    public static async Task<Dictionary<Metric, double>> FanOutAsync(Cluster cluster, int keys, int watchers, int maxStreams = int.MaxValue)
     {
         // Starting after a known revision keeps earlier puts out, even on a follower that has not applied them yet.
         long revision = (await cluster.Client(0).CallAsync(EtcdMethods.Range, new RangeRequest { Key = Requests.Key(0) })).Header!.Revision;
-        WatchRequest create = new() { CreateRequest = new() { Key = Requests.Prefix, RangeEnd = Requests.PrefixEnd, StartRevision = revision + 1 } };
+        WatchCreateRequest create = new() { Key = Requests.Prefix, RangeEnd = Requests.PrefixEnd, StartRevision = revision + 1 };
+        int[] watchersOf = [.. Enumerable.Range(0, watchers).CountBy(watcher => watcher % maxStreams).Select(stream => stream.Value)];
         List<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> streams = [];
         try
         {
-            for (int i = 0; i < watchers; i++)
+            for (int i = 0; i < watchersOf.Length; i++)
             {
                 streams.Add(cluster.Client(i).AsyncDuplexStreamingCall(EtcdMethods.Watch, null, new(deadline: DateTime.UtcNow.AddMinutes(5))));
-                await streams[i].RequestStream.WriteAsync(create);
-                await NextAsync(streams[i].ResponseStream);
+                for (int watcher = 0; watcher < watchersOf[i]; watcher++)
+                {
+                    await streams[i].CreateAsync(create);
+                }
             }
 
             Recorder recorder = new(cluster);
-            Task delivered = Task.WhenAll(streams.Select(async stream =>
-            {
-                for (int events = 0; events < WatchedPuts;)
-                {
-                    events += (await NextAsync(stream.ResponseStream)).Events?.Count ?? 0;
-                }
-            }));
+            Task delivered = Task.WhenAll(streams.Select((stream, i) => stream.ResponseStream.ReadEventsAsync(watchersOf[i] * WatchedPuts)));
             await Parallel.ForAsync(0, WatchedPuts, new ParallelOptions { MaxDegreeOfParallelism = Writers }, async (put, cancellation) =>
             {
                 // The watchers would wait in vain for a put that was refused.
@@ -149,11 +143,14 @@ internal static class Workloads
         return recorder.Finish()[Metric.P50Ms];
     }
 
-    /// <summary>The next response of a stream of watches, none of which may end.</summary>
-    public static async Task<WatchResponse> NextAsync(IAsyncStreamReader<WatchResponse> stream)
-        => await stream.MoveNext() && !stream.Current.Canceled
-            ? stream.Current
-            : throw new IOException($"The store ended a watch. {stream.Current?.CancelReason}");
+    /// <summary>Blocks until <paramref name="time"/> has passed since <paramref name="start"/>, a timestamp of <see cref="Stopwatch"/>.</summary>
+    public static void SleepUntil(long start, TimeSpan time)
+    {
+        while ((time - Stopwatch.GetElapsedTime(start)).TotalMicroseconds is > 0 and double early)
+        {
+            _ = SleepMicroseconds((uint)Math.Ceiling(early));
+        }
+    }
 
     // .NET sleeps whole milliseconds, which is longer than a put takes.
     [DllImport("libc", EntryPoint = "usleep")]

@@ -13,6 +13,7 @@ public sealed class ScriptArgumentTests : IDisposable
     [Theory]
     [InlineData("bench.sh", "--nosuch")]
     [InlineData("bench.sh", "--quick", "--clients", "1,,2")]
+    [InlineData("bench.sh", "--only", "fleet,nosuch")]
     [InlineData("check.sh", "quick")]
     [InlineData("test.sh", "Nosuch")]
     [InlineData("fuzz.sh", "5", "Nosuch")]

@@ -72,6 +72,27 @@ public sealed class ReportTests : IDisposable
         Assert.Equal(page, Read(Report.PageName));
     }
 
+    [Fact]
+    public void Table_StoreFailedInOneRound_ShowsTheFailureInsteadOfTheOtherRounds()
+    {
+        Sample fleet = new(Scenario.Agents, "RaftStore", "agents", 10000, new() { [Metric.CpuMsPerSecond] = 300 });
+
+        string page = Write([fleet, fleet with { Store = "etcd" }, fleet with { Store = "etcd", Values = [], Failure = "No leader." }], part: Part.Fleet);
+
+        Assert.Contains("| 10,000 | 300 | failed | – |", page, StringComparison.Ordinal);
+        Assert.Contains("**etcd failed** at agents 10,000: No leader.", page, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Parts_WrittenInTurn_KeepEachOthersFilesAndLinkToThem()
+    {
+        Dictionary<Part, string> pages = Enumerable.Reverse(Enum.GetValues<Part>()).ToDictionary(part => part, part => Write(EveryScenario(), part: part));
+
+        Assert.All(pages, page => Assert.Equal(page.Value, Read(Report.PageOf(page.Key))));
+        IEnumerable<string> linked = pages.Values.SelectMany(page => Regex.Matches(page, @"\]\((\S+)\)")).Select(match => match.Groups[1].Value);
+        Assert.Equal(_directory.GetFiles().Select(file => file.Name).Order(), linked.Append(Report.PageName).Order());
+    }
+
     public void Dispose() => _directory.Delete(recursive: true);
 
     private static Sample Puts(string store, double rate) => new(Scenario.Empty, store, "put", 64, new() { [Metric.OpsPerSecond] = rate });
@@ -86,10 +107,10 @@ public sealed class ReportTests : IDisposable
 
     private string Read(string name) => File.ReadAllText(Path.Combine(_directory.FullName, name));
 
-    private string Write(List<Sample> samples, bool isComplete = true)
+    private string Write(List<Sample> samples, bool isComplete = true, Part part = Part.Busy)
     {
         StoreInfo[] stores = [.. samples.Select(sample => sample.Store).Distinct().Select(name => new StoreInfo(name, $"{name} 1.0", "--name n0"))];
-        Report.Write(new(new(2026, 1, 2), "2 cores", new(1000, [64], [8000], [1], 3, 1.5), stores, samples, isComplete), _directory.FullName);
-        return Read(Report.PageName);
+        Report.Write(new(new(2026, 1, 2), "2 cores", new(1000, [64], [8000], [1], 3, 1.5), stores, samples, isComplete) { Part = part }, _directory.FullName);
+        return Read(Report.PageOf(part));
     }
 }
