@@ -19,9 +19,12 @@ public enum RulesVersion
     /// <summary>Changes have a time and an author, and a prefix can be reverted.</summary>
     V7 = 7,
 
+    /// <summary>The leader renews leases in its memory, and changes of leader extend a lease only by a bounded time.</summary>
+    V8 = 8,
+
     /// <summary>The oldest version that this build supports.</summary>
     Oldest = V5,
 
     /// <summary>The newest version that this build supports.</summary>
-    Latest = V7,
+    Latest = V8,
 }

@@ -29,6 +29,7 @@ internal static class CommandRegistry
         new CommandKind<SetQuotaCommand>(),
         new CommandKind<SetClockCommand>(),
         new CommandKind<RevertCommand>(),
+        new CommandKind<CheckpointLeasesCommand>(),
     ]);
 
     /// <summary>Validates a command. Returns the error, or null.</summary>

@@ -80,7 +80,8 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         }
         else if (state.Leases.Count > 0)
         {
-            state.Leases.ExtendAll(new LeaseExtension(Term, state.ClusterTimeMs, KeepsTimeLeft: true));
+            LeaseExtensionKind kind = state.Rules >= RulesVersion.V8 ? LeaseExtensionKind.BoundedGrace : LeaseExtensionKind.Grace;
+            state.Leases.ExtendAll(new LeaseExtension(Term, state.ClusterTimeMs, kind));
         }
 
         return entry.Unchanged(KvStatus.Done);

@@ -133,6 +133,9 @@ public sealed class KvView
     /// <inheritdoc cref="Demand(ReadOnlySpan{byte})"/>
     public void Demand(KeyRange range) => Demand(MayRead(range));
 
+    /// <summary>How long a lease of this view lives without another renewal, in milliseconds; its whole TTL if it is renewed in memory.</summary>
+    public long RemainingMsOf(KvLease lease) => Math.Clamp(Table<LeasesView>().EndOf(lease) - ClusterTimeMs, 0, lease.TtlMs);
+
     /// <summary>Checks that this view's permissions allow reading all keys of a lease.</summary>
     /// <exception cref="AccessDeniedException">A permission is missing.</exception>
     public void Demand(KvLease lease)

@@ -47,6 +47,7 @@ public sealed class KvStore : IDisposable
         _tableChanges = new TableChangeLog(state);
         _current = View();
         _memoryBytes = state.Versions.MemoryBytes;
+        InitialSnapshotBytes = SnapshotBytes;
     }
 
     /// <summary>The state after the last <see cref="Publish"/>. Any thread may read this property without a lock.</summary>
@@ -83,8 +84,16 @@ public sealed class KvStore : IDisposable
     /// only.</summary>
     public long HistoryAgeLeftMs => _state.HistoryAgeLeftMs;
 
-    /// <summary>True if there are leases. Apply thread only.</summary>
-    public bool HasLeases => _state.Leases.Count > 0;
+    /// <summary>True if there are leases that are not renewed in memory. Apply thread only.</summary>
+    public bool HasExpiringLeases => _state.Leases.FirstEndMs != long.MaxValue;
+
+    /// <summary>Called with true when an entry renews a lease that is <see cref="KvLease.IsRenewedInMemory"/> afterwards. Called with false when such a lease
+    /// is checkpointed or ends. Apply thread only.</summary>
+    public Action<KvLease, bool>? LeaseObserver
+    {
+        get => _state.Leases.Observer;
+        set => _state.Leases.Observer = value;
+    }
 
     /// <summary>A running count of grants and renewals of leases. Apply thread only.</summary>
     public long LeaseStarts => _state.Leases.Starts;
@@ -93,7 +102,7 @@ public sealed class KvStore : IDisposable
     /// leader of the given term has not extended them yet. Returns <see cref="long.MaxValue"/> if there is nothing to do. Apply thread only.</summary>
     public long ExpiryMs(long term)
     {
-        if (HasLeases && _state.Leases.Term != term)
+        if (_state.Leases.Count > 0 && _state.Leases.Term != term)
         {
             return 0;
         }
@@ -108,8 +117,14 @@ public sealed class KvStore : IDisposable
     /// <param name="mayEnd">Decides about a lease whose time is over.</param>
     public long FindExpiryCutoff(long nowMs, long maxLeases, Func<KvLease, bool> mayEnd) => _state.Leases.FindCutoff(nowMs, maxLeases, mayEnd);
 
+    /// <summary>The ids of the leases that are renewed in memory, in ascending order from the given id. Apply thread only.</summary>
+    public IEnumerable<long> FindLeasesInMemory(long fromId) => _state.Leases.FindInMemory(fromId);
+
     /// <summary>Maximum bytes that keys, values and tables take in a snapshot. Apply thread only.</summary>
     public long SnapshotBytes => SnapshotFormat.MaxBytesOf(_state);
+
+    /// <summary><see cref="SnapshotBytes"/> when this store was created or loaded.</summary>
+    public long InitialSnapshotBytes { get; }
 
     /// <summary>The work done since this store was created: entries applied, and versions written or dropped. Apply thread only.</summary>
     public long Steps => _state.Steps;

@@ -5,7 +5,7 @@ namespace RaftStore.Kv.Tables;
 /// <summary>A lease keeps its keys alive for at least <see cref="TtlMs"/> after each renewal. When the lease ends, its keys are deleted together.</summary>
 /// <param name="Id">Never 0. Ids that the store chooses are positive.</param>
 /// <param name="TtlMs">How long the lease lives after each renewal, in milliseconds of cluster time.</param>
-/// <param name="RenewedMs">The cluster time at which the lease was created or last renewed.</param>
+/// <param name="RenewedMs">The cluster time at which the lease was created or last renewed, as far as the log tells.</param>
 /// <param name="IsSingleKey">True if a put with a time to live created the lease. A single-key lease belongs only to the put's key, and is removed with that
 /// key.</param>
 public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleKey)
@@ -31,6 +31,10 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
 
     /// <summary>True if the lease was opened as a session. Unlike an ordinary lease without keys, a session cannot be revoked by other users.</summary>
     public bool IsSession { get; init; }
+
+    /// <summary>True if the leader may have renewed the lease since <see cref="RenewedMs"/>, without a log entry. Such a lease cannot expire until a
+    /// <see cref="Commands.CheckpointLeasesCommand"/> gives the time of its last renewal.</summary>
+    public bool IsRenewedInMemory { get; internal init; }
 
     /// <summary>The lease's kind, as encoded in snapshots and the state hash: 1 for a single-key lease, 2 for a session, otherwise 0.</summary>
     internal uint Kind => IsSingleKey ? 1U : IsSession ? 2U : 0;

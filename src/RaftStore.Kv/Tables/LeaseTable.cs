@@ -29,7 +29,7 @@ internal sealed class LeaseTable : StateTable
 
     internal int Count => _leases.Count;
 
-    /// <summary>The earliest cluster time at which a lease may end; <see cref="long.MaxValue"/> if there are no leases.</summary>
+    /// <summary>The earliest cluster time at which a lease may end; <see cref="long.MaxValue"/> if all leases are renewed in memory.</summary>
     internal long FirstEndMs => _order.Count == 0 ? long.MaxValue : _order.Min.QueuedExpiryMs;
 
     /// <summary>The Raft term in which a new leader last extended all leases; 0 if that has never happened.</summary>
@@ -37,6 +37,9 @@ internal sealed class LeaseTable : StateTable
 
     /// <summary>How many grants and renewals this table has seen. This counter is not replicated.</summary>
     internal long Starts { get; private set; }
+
+    /// <inheritdoc cref="Store.KvStore.LeaseObserver"/>
+    internal Action<KvLease, bool>? Observer { get; set; }
 
     internal override TableView Freeze() => _view ??= new LeasesView(_leases, _leader, _sum) { MemoryBytes = StoredBytes + _keyBytes };
 
@@ -69,21 +72,19 @@ internal sealed class LeaseTable : StateTable
     }
 
     /// <summary>Restarts a lease's time to live at the given cluster time.</summary>
-    internal void Renew(KvLease lease, long nowMs, long? ttlMs = null)
+    /// <param name="ttlMs">A new time to live; null to keep the current one.</param>
+    /// <param name="continuesInMemory">True to let the leader renew the lease in memory from now on.</param>
+    internal void Renew(KvLease lease, long nowMs, long? ttlMs = null, bool continuesInMemory = false)
     {
         Starts++;
-
-        // Skip redundant renewals. Redundant renewals are common: every write in a session renews its lease, and all entries of a batch have the same time.
-        if (lease.RenewedMs == nowMs && (ttlMs ?? lease.TtlMs) == lease.TtlMs)
-        {
-            return;
-        }
-
-        KvLease renewed = lease with { RenewedMs = nowMs, TtlMs = ttlMs ?? lease.TtlMs };
-        _order.Remove((lease.QueuedExpiryMs, lease.Id));
-        _sum = unchecked(_sum - LeasesView.HashOf(lease) + LeasesView.HashOf(renewed));
-        Put(Enqueue(renewed));
+        Update(lease, nowMs, ttlMs ?? lease.TtlMs, continuesInMemory || lease.IsRenewedInMemory);
     }
+
+    /// <summary>Records the cluster time of a lease's last renewal in memory, so that the lease can expire.</summary>
+    internal void Checkpoint(KvLease lease, long renewedMs) => Update(lease, renewedMs, lease.TtlMs, isRenewedInMemory: false);
+
+    /// <inheritdoc cref="Store.KvStore.FindLeasesInMemory"/>
+    internal IEnumerable<long> FindInMemory(long fromId) => _order.GetViewBetween((long.MaxValue, fromId), (long.MaxValue, long.MaxValue)).Select(it => it.Id);
 
     /// <summary>Records that a session's results may be discarded, up to a sequence number. Does nothing if the session has ended.</summary>
     /// <param name="id">The session's lease.</param>
@@ -101,15 +102,14 @@ internal sealed class LeaseTable : StateTable
     /// <summary>Extends all leases, for the leader of a new term.</summary>
     internal void ExtendAll(LeaseExtension leader)
     {
-        bool mayEndEarlier = leader.KeepsTimeLeft && !_leader.KeepsTimeLeft;
+        // A stricter kind of extension can end leases earlier than they are queued: those that the previous extension kept alive.
+        long outdatedUpToMs = Term == 0 || leader.Kind <= _leader.Kind ? long.MinValue
+            : _leader.RenewedMs + (_leader.Kind == LeaseExtensionKind.FullTtl ? KvLease.MaxTtlMs : LeaseExtension.GraceMs);
         (_leader, _view) = (leader, null);
-        if (mayEndEarlier)
+        foreach ((long QueuedExpiryMs, long Id) outdated in _order.TakeWhile(queued => queued.QueuedExpiryMs <= outdatedUpToMs).ToArray())
         {
-            _order.Clear();
-            foreach (KvLease lease in _leases.Values)
-            {
-                Put(Enqueue(lease));
-            }
+            _order.Remove(outdated);
+            Put(Enqueue(_leases[outdated.Id]));
         }
     }
 
@@ -126,6 +126,10 @@ internal sealed class LeaseTable : StateTable
 
         _sum = unchecked(_sum - LeasesView.HashOf(lease));
         _view = null;
+        if (lease.IsRenewedInMemory)
+        {
+            Observer?.Invoke(lease, false);
+        }
     }
 
     /// <inheritdoc cref="Store.KvStore.FindExpiryCutoff"/>
@@ -232,6 +236,25 @@ internal sealed class LeaseTable : StateTable
         return true;
     }
 
+    private void Update(KvLease lease, long renewedMs, long ttlMs, bool isRenewedInMemory)
+    {
+        // Skip redundant renewals. Redundant renewals are common: every write in a session renews its lease, and all entries of a batch have the same time.
+        if (renewedMs <= lease.RenewedMs && ttlMs == lease.TtlMs && isRenewedInMemory == lease.IsRenewedInMemory)
+        {
+            return;
+        }
+
+        // A checkpoint can date a renewal slightly ahead, so a later renewal may have an earlier time.
+        KvLease renewed = lease with { RenewedMs = Math.Max(renewedMs, lease.RenewedMs), TtlMs = ttlMs, IsRenewedInMemory = isRenewedInMemory };
+        _order.Remove((lease.QueuedExpiryMs, lease.Id));
+        _sum = unchecked(_sum - LeasesView.HashOf(lease) + LeasesView.HashOf(renewed));
+        Put(Enqueue(renewed));
+        if (isRenewedInMemory || lease.IsRenewedInMemory)
+        {
+            Observer?.Invoke(renewed, isRenewedInMemory);
+        }
+    }
+
     private KvLease Enqueue(KvLease lease)
     {
         KvLease queued = lease with { QueuedExpiryMs = _leader.EndOf(lease) };
@@ -247,25 +270,13 @@ internal sealed class LeaseTable : StateTable
     }
 }
 
-/// <summary>Records when a new leader extended all leases.</summary>
-/// <param name="KeepsTimeLeft">True if leases keep their remaining TTL. Every new extension does. A snapshot of an upgraded cluster may still hold an
-/// extension from before rules version 4, which reset every lease to its full TTL.</param>
-internal readonly record struct LeaseExtension(long Term, long RenewedMs, bool KeepsTimeLeft = false)
-{
-    /// <summary>The grace period for lease holders to reconnect, in milliseconds. A lease's grace period is never longer than its TTL.</summary>
-    internal const long GraceMs = 10_000;
-
-    /// <summary>The cluster time at which a lease ends, unless it is renewed again.</summary>
-    internal long EndOf(KvLease lease) => Math.Max(lease.RenewedMs + lease.TtlMs, RenewedMs + (KeepsTimeLeft ? Math.Min(lease.TtlMs, GraceMs) : lease.TtlMs));
-}
-
 /// <summary>All leases as of one applied index.</summary>
 /// <remarks>If a new leader has ever extended the leases, the first record describes the latest extension. One record per lease follows, ordered by id:
 /// <code>
 ///  0  i64  0, or the lease's id
 ///  8  i64  the leader's term, or the time to live in milliseconds
 /// 16  i64  cluster time of the renewal
-/// 24  i64  1 if the extension keeps the time left, 1 for a single-key lease, 2 for a session, else 0
+/// 24  i64  the extension's kind; or 1 for a single-key lease, 2 for a session, else 0, plus 4 if the lease is renewed in memory
 /// 32  i64  0, or the session's highest settled sequence number
 /// 40  i64  0, or the account that granted the lease
 /// </code>
@@ -273,6 +284,7 @@ internal readonly record struct LeaseExtension(long Term, long RenewedMs, bool K
 public sealed class LeasesView : TableView
 {
     private const int RecordBytes = 48;
+    private const uint InMemoryFlag = 4;
 
     private readonly ImmutableSortedDictionary<long, KvLease> _leases;
     private readonly LeaseExtension _leader;
@@ -281,7 +293,7 @@ public sealed class LeasesView : TableView
     {
         _leases = leases;
         _leader = leader;
-        Hash = unchecked(sum + Hash128.Of([(ulong)leader.Term, (ulong)leader.RenewedMs]) + (leader.KeepsTimeLeft ? 1UL : 0));
+        Hash = unchecked(sum + Hash128.Of([(ulong)leader.Term, (ulong)leader.RenewedMs]) + (ulong)leader.Kind);
     }
 
     /// <summary>The bytes charged to the quota for each lease. The charge approximates a lease's size in memory, which is larger than its size in a
@@ -306,7 +318,7 @@ public sealed class LeasesView : TableView
     /// <summary>The lease with that id; null if there is none.</summary>
     public KvLease? Find(long id) => _leases.GetValueOrDefault(id);
 
-    /// <summary>The cluster time at which a lease ends, unless it is renewed again.</summary>
+    /// <inheritdoc cref="LeaseExtension.EndOf"/>
     public long EndOf(KvLease lease) => _leader.EndOf(lease);
 
     internal override IEnumerable<ReadOnlyMemory<byte>> Records()
@@ -314,13 +326,13 @@ public sealed class LeasesView : TableView
         byte[] record = new byte[RecordBytes];
         if (_leader.Term > 0)
         {
-            Write(record, 0, _leader.Term, _leader.RenewedMs, _leader.KeepsTimeLeft ? 1 : 0, 0, 0);
+            Write(record, 0, _leader.Term, _leader.RenewedMs, (long)_leader.Kind, 0, 0);
             yield return record;
         }
 
         foreach (KvLease lease in _leases.Values)
         {
-            Write(record, lease.Id, lease.TtlMs, lease.RenewedMs, lease.Kind, lease.SettledUpTo, lease.Owner);
+            Write(record, lease.Id, lease.TtlMs, lease.RenewedMs, FlagsOf(lease), lease.SettledUpTo, lease.Owner);
             yield return record;
         }
     }
@@ -329,7 +341,7 @@ public sealed class LeasesView : TableView
     internal static UInt128 HashOf(KvLease lease) =>
         Hash128.Of(
         [
-            unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, lease.Kind, (ulong)lease.SettledUpTo, (ulong)lease.Owner,
+            unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, FlagsOf(lease), (ulong)lease.SettledUpTo, (ulong)lease.Owner,
         ]);
 
     /// <summary>Reads a snapshot record, which holds either a lease or a <see cref="LeaseExtension"/>. For an extension record, <paramref name="lease"/> is set
@@ -352,13 +364,23 @@ public sealed class LeasesView : TableView
         long owner = BinaryPrimitives.ReadInt64LittleEndian(record[40..]);
         if (id == 0)
         {
-            leader = new LeaseExtension(number, renewedMs, KeepsTimeLeft: kind == 1);
-            return number > 0 && renewedMs >= 0 && kind is 0 or 1 && settledUpTo == 0 && owner == 0;
+            leader = new LeaseExtension(number, renewedMs, unchecked((LeaseExtensionKind)kind));
+            return number > 0 && renewedMs >= 0 && kind is >= 0 and <= (long)LeaseExtensionKind.BoundedGrace && settledUpTo == 0 && owner == 0;
         }
 
-        lease = new KvLease(id, number, renewedMs, kind == 1) { IsSession = kind == 2, SettledUpTo = settledUpTo, Owner = owner };
+        bool isInMemory = (kind & InMemoryFlag) != 0;
+        kind -= isInMemory ? InMemoryFlag : 0;
+        lease = new KvLease(id, number, renewedMs, kind == 1)
+        {
+            IsSession = kind == 2,
+            IsRenewedInMemory = isInMemory,
+            SettledUpTo = settledUpTo,
+            Owner = owner,
+        };
         return KvLease.IsTtl(number) && renewedMs >= 0 && kind is >= 0 and <= 2 && settledUpTo >= 0 && owner >= 0;
     }
+
+    private static uint FlagsOf(KvLease lease) => lease.Kind | (lease.IsRenewedInMemory ? InMemoryFlag : 0);
 
     private static void Write(Span<byte> record, long id, long number, long renewedMs, long kind, long settledUpTo, long owner)
     {

@@ -98,6 +98,8 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             FrameKind.ForwardStatusRequest => ForwardCodec.DecodeQuery(envelope, ref reader),
             FrameKind.StateHash => StateHashCodec.Decode(envelope, ref reader),
             FrameKind.RepairSnapshotRequest => new RepairSnapshotRequest(from, to, term, reader.Number()),
+            FrameKind.LeaseRequest => LeaseCodec.DecodeRequest(envelope, ref reader),
+            FrameKind.LeaseResponse => LeaseCodec.DecodeResponse(envelope, ref reader),
             FrameKind.ClusterStatusRequest => DecodeStatusRequest(envelope, ref reader),
             FrameKind.ClusterStatusResponse => DecodeStatusResponse(envelope, ref reader),
             FrameKind.AdminRequest => AdminCodec.FromRequest(envelope, reader.Bytes((uint)reader.Remaining)),

@@ -28,6 +28,8 @@ internal enum FrameKind : byte
     AdminResponse = 51,
     StateHash = 52,
     RepairSnapshotRequest = 53,
+    LeaseRequest = 54,
+    LeaseResponse = 55,
 }
 
 /// <summary>The channel of each kind of frame.</summary>
@@ -41,7 +43,7 @@ internal static class FrameKinds
         >= FrameKind.PreVoteRequest and <= FrameKind.TimeoutNow => PeerChannel.Control,
         FrameKind.RoundTripProbe or FrameKind.RoundTripResponse => PeerChannel.Control,
         FrameKind.ClusterStatusRequest or FrameKind.ClusterStatusResponse or FrameKind.AdminRequest or FrameKind.AdminResponse or FrameKind.StateHash
-            or FrameKind.RepairSnapshotRequest or FrameKind.ForwardQueryResponse => PeerChannel.Control,
+            or FrameKind.RepairSnapshotRequest or FrameKind.ForwardQueryResponse or FrameKind.LeaseRequest or FrameKind.LeaseResponse => PeerChannel.Control,
         _ => null,
     };
 }

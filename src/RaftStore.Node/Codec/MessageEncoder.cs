@@ -33,6 +33,8 @@ internal static class MessageEncoder
             ForwardStatusRequest query => ForwardCodec.Encode(envelope, query),
             StateHashReport report => StateHashCodec.Encode(envelope, report),
             RepairSnapshotRequest request => Encode(envelope, request),
+            LeaseRequest request => LeaseCodec.Encode(envelope, request),
+            LeaseResponse response => LeaseCodec.Encode(envelope, response),
             _ => throw new NotSupportedException($"Unknown message {message.GetType().Name}."),
         };
     }

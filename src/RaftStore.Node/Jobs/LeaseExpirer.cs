@@ -8,11 +8,14 @@ namespace RaftStore.Node.Jobs;
 /// only.</summary>
 /// <remarks>A lease lives for its TTL after the response to its last renewal (<see cref="LeaseResponseTimes"/>). A renewal that is sent within that time is
 /// ahead of the expiry in the log, however long the log stalls.</remarks>
-internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
+internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Applier applier, LeaseRenewals renewals) : LoopComponent
 {
-    /// <summary>While there are leases, an entry advances the cluster time at least this often, so that every node can report a lease's remaining
-    /// TTL.</summary>
-    private const int TimeIntervalMs = 1000;
+    /// <summary>While leases can expire, an entry advances the cluster time at least this often, so that every node can report their remaining TTL.</summary>
+    private const int MaxTimeIntervalMs = 1000;
+
+    /// <summary>A new leader starts with this interval, and doubles it. The time after a leader's last entry is lost, and leases must also end if no leader
+    /// lasts for a second.</summary>
+    private const int MinTimeIntervalMs = 100;
 
     /// <summary>How many leases and keys one entry may expire, unless expiry is overdue. A small limit keeps other writes from stalling when thousands of
     /// leases expire at once.</summary>
@@ -34,6 +37,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     private long _seenMs;
     private long _progressMs = context.NowMs;
     private long _pausedUntilMs = long.MinValue;
+    private long _followedMs = context.NowMs;
 
     public override long DueMs
     {
@@ -45,12 +49,16 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
             }
 
             return proposer.IsFree && applier.Store is { } store
-                ? _seenMs + Math.Min(store.ExpiryMs(context.Core.Term) - applier.ClusterTimeMs, store.HasLeases ? TimeIntervalMs : Never - _seenMs) : Never;
+                ? _seenMs + Math.Min(store.ExpiryMs(context.Core.Term) - applier.ClusterTimeMs, store.HasExpiringLeases ? TimeIntervalMs : Never - _seenMs)
+                : Never;
         }
     }
 
+    private long TimeIntervalMs => Math.Clamp(_seenMs - _followedMs, MinTimeIntervalMs, MaxTimeIntervalMs);
+
     public override void Submit()
     {
+        _followedMs = context.IsLeader ? _followedMs : context.NowMs;
         if (context.NowMs - _progressMs > StallMs)
         {
             _pausedUntilMs = context.NowMs + PauseMs;
@@ -72,12 +80,12 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
         // estimated cluster time is too early, leases merely expire later.
         long idleMs = context.NowMs - _seenMs;
         long overdueMs = applier.ClusterTimeMs + idleMs - store.ExpiryMs(context.Core.Term);
-        if (overdueMs >= 0 && context.NowMs >= _pausedUntilMs && TryExpire(store, idleMs, overdueMs))
+        if (overdueMs >= 0 && context.NowMs >= _pausedUntilMs && !renewals.IsCheckpointing && TryExpire(store, idleMs, overdueMs))
         {
             return;
         }
 
-        if (idleMs >= TimeIntervalMs && (store.HasLeases || overdueMs >= 0))
+        if (idleMs >= TimeIntervalMs && (store.HasExpiringLeases || overdueMs >= 0))
         {
             proposer.TryProposeEmpty(freesSpace: true);
         }

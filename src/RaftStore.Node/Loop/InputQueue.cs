@@ -141,6 +141,9 @@ internal sealed class InputQueue(NodeOptions options)
     /// <inheritdoc cref="TryAdd(ClusterStatusInput)"/>
     public bool TryAdd(RulesVersionsInput input) => TryAddControlRequest(input);
 
+    /// <inheritdoc cref="TryAdd(ClusterStatusInput)"/>
+    public bool TryAdd(LeasesInput input) => TryAddControlRequest(input);
+
     /// <summary>Returns all inputs that arrived since the last call. The result is valid until the next call. Event loop only.</summary>
     public ReadOnlySpan<object> TakeAll()
     {

@@ -32,6 +32,9 @@ internal sealed record RulesVersionsInput(TaskCompletionSource<IReadOnlyDictiona
 /// <summary>A local request for a membership change, a leadership transfer or a repair.</summary>
 internal sealed record AdminInput(AdminAction Action, TaskCompletionSource<AdminOutcome> Completion, long DeadlineMs);
 
+/// <summary>A local request to ask the leader about leases, and optionally to renew them in its memory.</summary>
+internal sealed record LeasesInput(long[] Leases, bool Renews, TaskCompletionSource<LeaseReport?> Completion, long DeadlineMs);
+
 /// <summary>Only ends the event loop's sleep.</summary>
 internal sealed record WakeInput;
 

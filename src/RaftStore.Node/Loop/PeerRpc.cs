@@ -2,8 +2,8 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Request-response calls between members, with deadlines and deduplication. Each call allocates, so use this class only for rare requests. Forwarded
-/// writes and snapshots have their own protocols. Event loop only.</summary>
+/// <summary>Request-response calls between members, with deadlines and deduplication. Each call allocates, so use this class only for rare or batched requests.
+/// Forwarded writes and snapshots have their own protocols. Event loop only.</summary>
 internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : LoopComponent
 {
     /// <summary>Maximum number of pending requests. The limit matches the input queue's limit on callers' requests

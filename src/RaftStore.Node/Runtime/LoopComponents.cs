@@ -48,6 +48,7 @@ internal sealed class LoopComponents
         AdminExecutor admin = new(context, _rpc, repair);
         QuotaUpdater quota = new(context, _rpc, CreateProposer(), Applier);
         context.Core.CanHoldStore = quota.CanHoldStore;
+        LeaseRenewals renewals = new(context, CreateProposer(), Applier);
 
         // The event loop calls the components in the order of the list below.
         AdminRouter router = new(context, leaderless, _rpc, admin);
@@ -69,7 +70,9 @@ internal sealed class LoopComponents
             new AutoCompactor(context, CreateProposer(), Applier),
             new DiskCompactor(context, _rpc, CreateProposer(), Applier),
             Applier.LeaseResponses,
-            new LeaseExpirer(context, CreateProposer(), Applier),
+            new LeaseExpirer(context, CreateProposer(), Applier, renewals),
+            renewals,
+            new LeaseRouter(context, _rpc, renewals),
             new RulesVersionPoller(context, _rpc),
             quota,
             checker,

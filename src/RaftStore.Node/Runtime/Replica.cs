@@ -31,7 +31,7 @@ public sealed class Replica
         _inputs = new InputQueue(options);
         _decoder = new FrameDecoder(options.Cluster, options.Raft.Id);
         SnapshotFile? latest = start.Snapshots.Latest;
-        SnapshotWorker = new SnapshotWorker(options, start.Snapshots, start.Quarantine, _inputs);
+        SnapshotWorker = new SnapshotWorker(options, start.Snapshots, start.Quarantine, _inputs, isStateEmpty: start.Initial.Applied.Index == 0);
         LogFetchWorker = new LogFetchWorker(start.Log.Reader, _inputs);
         Core = new RaftNode(options.Raft, start.Initial);
         LoopContext context = new()
@@ -168,6 +168,17 @@ public sealed class Replica
     public ValueTask<IReadOnlyDictionary<NodeId, RulesVersion>?> PollRulesAsync()
     {
         RulesVersionsInput input = new(new(TaskCreationOptions.RunContinuationsAsynchronously));
+        return _inputs.TryAdd(input) ? new(input.Completion.Task) : default;
+    }
+
+    /// <summary>Asks the leader about leases that are renewed in its memory (ADR 42). Needs <see cref="RulesVersion.V8"/>.</summary>
+    /// <param name="leases">The ids, from 1 to <see cref="RenewLeasesCommand.MaxCount"/> of them.</param>
+    /// <param name="renews">True to renew them. This does not prove that the leader still leads: the caller must also confirm a read.</param>
+    /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
+    /// <returns>The leader's response; null if there is no established leader, or if it did not respond in time.</returns>
+    public ValueTask<LeaseReport?> AskAboutLeasesAsync(long[] leases, bool renews, long deadlineMs)
+    {
+        LeasesInput input = new(leases, renews, new(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
         return _inputs.TryAdd(input) ? new(input.Completion.Task) : default;
     }
 

@@ -1,15 +1,23 @@
 using RaftStore.Kv;
+using RaftStore.Node;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
 
 namespace RaftStore.Services.Leases;
 
-/// <summary>Renews leases for every API. Grants and revocations are ordinary writes of the <see cref="KvService"/>. Thread-safe.</summary>
+/// <summary>Renews leases for every API, and reports their remaining time. Grants and revocations are ordinary writes of the <see cref="KvService"/>.
+/// Thread-safe.</summary>
+/// <remarks>Most renewals stay in the leader's memory (ADR 42). Whatever cannot be confirmed that way at once goes through the log, which also finds the reason
+/// for a refusal.</remarks>
 internal sealed class LeaseService(ReplicaHost host, KvService store, Authorizer permissions)
 {
-    private readonly LeaseRenewalBatcher _renewals = new(host.Time,
-        async ids => await store.WriteAsync(new ServiceCallContext(Caller.Cluster, RequiredPermission.Authenticated), new RenewLeasesCommand(ids)));
+    /// <summary>How long a caller waits for the leader to tell a lease's remaining time, in milliseconds.</summary>
+    private const int QueryTimeoutMs = 1000;
+
+    private readonly LeaseBatcher<KvResult?> _inMemory = new(host.Time, gathers: true, ids => RenewInMemoryAsync(host, ids));
+    private readonly LeaseBatcher<ChangeOutcome> _logged = new(host.Time, gathers: false, ids => RenewInLogAsync(store, ids));
+    private readonly LeaseBatcher<long?> _queries = new(host.Time, gathers: false, ids => QueryAsync(host, ids));
 
     private KvView? View => host.StartedReplica.View;
 
@@ -32,13 +40,57 @@ internal sealed class LeaseService(ReplicaHost host, KvService store, Authorizer
 
         if (call.Guard is null)
         {
-            // Permissions are checked above and not by the state machine, so that one entry can renew the leases of many callers.
-            return await _renewals.RenewAsync(id, call.Caller.Connection);
+            // Permissions are checked above and not by the state machine, so that one batch can renew the leases of many callers.
+            // The node itself renews a lease when it hands a lock to its waiter.
+            (int connection, bool isUrgent) = (call.Caller.Connection, call.Caller.Account == AuthAccount.ClusterNumber);
+            return View?.Table<LeasesView>().Find(id) is { IsRenewedInMemory: true } && await _inMemory.AddAsync(id, connection, isUrgent) is { } renewed
+                ? new ChangeOutcome(renewed, null) : await _logged.AddAsync(id, connection);
         }
 
         ChangeOutcome alone = await store.WriteAsync(call with { IsRenewal = true }, new RenewLeasesCommand([id]));
         return alone.Problem is null ? new ChangeOutcome(alone.Result.Parts[0], OutcomeMapper.OfResult(alone.Result.Parts[0])) : alone;
     }
+
+    /// <summary>How long a lease of a view lives without another renewal, in milliseconds.</summary>
+    /// <remarks>Only the leader knows this for a lease that it renews in memory. If it does not respond, the result is the whole TTL, which the next leader
+    /// would give the lease.</remarks>
+    public async Task<long> RemainingMsAsync(ServiceCallContext call, KvView view, KvLease lease) =>
+        (lease.IsRenewedInMemory ? await _queries.AddAsync(lease.Id, call.Caller.Connection) : null) ?? view.RemainingMsOf(lease);
+
+    /// <summary>Pairs leases with their <see cref="RemainingMsAsync"/>. It asks for one batch at a time, as the enumeration reaches it.</summary>
+    public IEnumerable<(KvLease Lease, Task<long> RemainingMs)> WithRemainingTime(ServiceCallContext call, KvView view, IEnumerable<KvLease> leases) =>
+        leases.Chunk(RenewLeasesCommand.MaxCount).SelectMany(batch => Array.ConvertAll(batch, lease => (lease, RemainingMsAsync(call, view, lease))));
+
+    /// <returns>For each lease, its result; null if it must be renewed through the log.</returns>
+    private static async Task<KvResult?[]> RenewInMemoryAsync(ReplicaHost host, long[] ids)
+    {
+        // The read shows that no newer leader existed when the renewals arrived, and brings every revocation before them to this node.
+        long deadlineMs = host.Clock.NowMs + LeaseReport.ResponseTimeMs;
+        Task<LeaseReport?> renewing = host.StartedReplica.AskAboutLeasesAsync(ids, renews: true, deadlineMs).AsTask();
+        bool isConfirmed = await host.StartedReplica.ConfirmReadAsync(deadlineMs) == RefusalReason.None;
+        LeaseReport? report = await renewing;
+        KvView? view = host.StartedReplica.View;
+        if (!isConfirmed || view is null || report?.Term != host.StartedReplica.Status.Term || host.Clock.NowMs > deadlineMs)
+        {
+            return new KvResult?[ids.Length];
+        }
+
+        // If the times differ, the leader may have renewed an earlier lease with the same id.
+        return [.. ids.Zip(report.Leases, (id, atLeader) => view.Table<LeasesView>().Find(id) is { } lease && lease.RenewedMs == atLeader.LoggedMs
+            ? new KvResult(KvStatus.Done, view.Revision, 0, 0, null) { Lease = new LeaseGrant(id, lease.TtlMs) } : (KvResult?)null)];
+    }
+
+    private static async Task<ChangeOutcome[]> RenewInLogAsync(KvService store, long[] ids)
+    {
+        ChangeOutcome outcome = await store.WriteAsync(new ServiceCallContext(Caller.Cluster, RequiredPermission.Authenticated), new RenewLeasesCommand(ids));
+        return outcome.Problem is not null
+            ? Array.ConvertAll(ids, _ => new ChangeOutcome(default, outcome.Problem))
+            : [.. outcome.Result.Parts.Select(part => new ChangeOutcome(part, OutcomeMapper.OfResult(part)))];
+    }
+
+    private static async Task<long?[]> QueryAsync(ReplicaHost host, long[] ids) =>
+        await host.StartedReplica.AskAboutLeasesAsync(ids, renews: false, host.Clock.NowMs + QueryTimeoutMs) is { } report
+            ? [.. report.Leases.Select(lease => (long?)lease.RemainingMs)] : new long?[ids.Length];
 
     private Problem? CheckRenewal(in Caller caller, KvView view, long id)
     {

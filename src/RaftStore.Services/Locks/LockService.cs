@@ -170,7 +170,7 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         {
             if (token > 0 || host.Clock.NowMs >= renewMs)
             {
-                // Renew the lease through the Raft log, because this node may not know yet that the claim has ended. Also renew when the lock is acquired, so
+                // A renewal also brings this node up to date, which may not know yet that the claim has ended. Also renew when the lock is acquired, so
                 // that the holder starts with a full TTL.
                 ChangeOutcome renewed = await leases.RenewAsync(call with { Caller = Caller.Cluster }, claim.Lease);
 

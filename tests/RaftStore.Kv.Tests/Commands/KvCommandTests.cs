@@ -18,6 +18,7 @@ public sealed class KvCommandTests
         new ReleaseLockCommand("job", 7).Encode().ToArray(),
         new ExpireLeasesCommand(1, Work: 16).Encode().ToArray(),
         new ExpireLeasesCommand(1, CutoffMs: 2).Encode().ToArray(),
+        new CheckpointLeasesCommand([(1, 2), (3, -1)]).Encode().ToArray(),
     ];
 
     private static readonly byte[][] Samples =
@@ -95,6 +96,8 @@ public sealed class KvCommandTests
         Assert.Equal("0B010000" + "01000000" + "0100000000000000", Convert.ToHexString(Leases[3]));
         Assert.Equal("0B010000" + "02000000" + "0100000000000000" + "1000000000000000", Convert.ToHexString(Leases[7]));
         Assert.Equal("0B010000" + "03000000" + "0100000000000000" + "E803000000000000" + "0200000000000000", Convert.ToHexString(Leases[8]));
+        Assert.Equal("19010000" + "04000000" + "0100000000000000" + "0200000000000000" + "0300000000000000" + "FFFFFFFFFFFFFFFF",
+            Convert.ToHexString(Leases[9]));
     }
 
     [Fact]
@@ -125,6 +128,7 @@ public sealed class KvCommandTests
         Assert.NotNull(KvCommand.CheckRequest(new ExpireLeasesCommand(1).Encode().Span));
         Assert.NotNull(KvCommand.CheckRequest(RangeQueryCodec.Encode(new RangeQuery(Bytes.Range("", null)))));
         Assert.NotNull(KvCommand.CheckRequest(new SetClockCommand(1, 1).Encode().Span));
+        Assert.NotNull(KvCommand.CheckRequest(new CheckpointLeasesCommand([(1, 0)]).Encode().Span));
         Assert.NotNull(KvCommand.CheckRequest([]));
     }
 
@@ -229,6 +233,7 @@ public sealed class KvCommandTests
             22 => Read<SetQuotaCommand>(sample).Encode().ToArray(),
             23 => Read<SetClockCommand>(sample).Encode().ToArray(),
             24 => Read<RevertCommand>(sample).Encode().ToArray(),
+            25 => Read<CheckpointLeasesCommand>(sample).Encode().ToArray(),
             _ => Read<ExpireLeasesCommand>(sample).Encode().ToArray(),
         });
 

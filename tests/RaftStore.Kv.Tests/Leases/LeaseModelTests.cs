@@ -44,7 +44,7 @@ public sealed class LeaseModelTests
         long id = random.Next(1, 8);
         ModelLease? lease = _model.Find(one => one.Id == id);
         string key = "k" + random.Next(6);
-        switch (random.Next(6))
+        switch (random.Next(7))
         {
             case 0:
                 long ttlMs = random.Next(1000, 4000);
@@ -57,7 +57,14 @@ public sealed class LeaseModelTests
                 break;
             case 1:
                 Apply(new RenewLeasesCommand([id]).Encode().Span);
-                lease?.RenewedMs = _timeMs;
+                lease?.RenewedMs = Math.Max(lease.RenewedMs, _timeMs);
+                lease?.IsInMemory = true;
+                break;
+            case 5:
+                long ageMs = random.Next(-250, 2000);
+                Apply(new CheckpointLeasesCommand([(id, ageMs)]).Encode().Span);
+                lease?.RenewedMs = lease.IsInMemory ? Math.Max(lease.RenewedMs, _timeMs - ageMs) : lease.RenewedMs;
+                lease?.IsInMemory = false;
                 break;
             case 2:
                 Apply(new RevokeLeaseCommand(id).Encode().Span);
@@ -86,12 +93,12 @@ public sealed class LeaseModelTests
         Apply(new ExpireLeasesCommand(_term).Encode().Span);
         if (_leaderTerm == _term)
         {
-            _model.FindAll(lease => lease.RenewedMs + lease.TtlMs <= _timeMs).ForEach(End);
+            _model.FindAll(lease => lease.EndMs <= _timeMs).ForEach(End);
         }
         else if (_model.Count > 0)
         {
             _leaderTerm = _term;
-            _model.ForEach(lease => lease.RenewedMs = _timeMs);
+            _model.ForEach(lease => lease.ExtendedMs = _timeMs);
         }
     }
 
@@ -125,7 +132,7 @@ public sealed class LeaseModelTests
             _model.OrderBy(lease => lease.Id)
                 .Select(lease => (lease.Id, Keys: string.Join(',', _keys.Where(key => key.Value == lease).Select(key => key.Key).Order()))),
             leases.All.Select(lease => (lease.Id, Keys: string.Join(',', lease.Keys.Select(key => Bytes.Text(key))))));
-        Assert.All(_model, lease => Assert.Equal(lease.RenewedMs + lease.TtlMs, leases.EndOf(leases.Find(lease.Id)!)));
+        Assert.All(_model, lease => Assert.Equal(lease.EndMs, leases.EndOf(leases.Find(lease.Id)!)));
         Assert.Equal(_keys.Count, view.KeyCount);
     }
 
@@ -133,8 +140,13 @@ public sealed class LeaseModelTests
     {
         public long Id => id;
 
-        public long TtlMs => ttlMs;
-
         public long RenewedMs { get; set; }
+
+        public long ExtendedMs { get; set; }
+
+        public bool IsInMemory { get; set; }
+
+        // No TTL here is longer than the grace period.
+        public long EndMs => IsInMemory ? long.MaxValue : ttlMs + Math.Clamp(ExtendedMs, RenewedMs, RenewedMs + 10_000);
     }
 }

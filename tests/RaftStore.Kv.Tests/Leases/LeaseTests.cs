@@ -112,6 +112,7 @@ public sealed class LeaseTests
         Grant(7, 1000);
         Expire(term: 1, timeMs: 0);
         KvResult renewed = Apply(new RenewLeasesCommand([7, 8]).Encode().Span, timeMs: 900);
+        Apply(new CheckpointLeasesCommand([(7, 5000), (8, 0)]).Encode().Span, timeMs: 1000);
         Expire(term: 1, timeMs: 1899);
 
         Assert.Equal([KvStatus.Done, KvStatus.LeaseNotFound], renewed.Parts.Select(part => part.Status));
@@ -119,6 +120,41 @@ public sealed class LeaseTests
         Assert.NotNull(View().Find(7));
         Expire(term: 1, timeMs: 1900);
         Assert.Null(View().Find(7));
+    }
+
+    [Theory]
+    [InlineData(RulesVersion.V7, 70_000)]
+    [InlineData(RulesVersion.V8, 30_000)]
+    public void Expire_ManyNewLeaders_ExtendALeaseByTenSecondsInAll(RulesVersion rules, long endMs)
+    {
+        KvStore store = new() { State = { Rules = rules } };
+        store.Apply(1, 0, new GrantLeaseCommand(7, 20_000).Encode().Span);
+
+        for (int term = 1; term <= 12; term++)
+        {
+            store.Apply(term + 1, term * 5000, new ExpireLeasesCommand(term).Encode().Span);
+        }
+
+        store.Publish();
+        LeasesView leases = store.Current.Table<LeasesView>();
+        Assert.Equal(endMs, leases.EndOf(leases.Find(7)!));
+    }
+
+    // A node that loads a snapshot has no outdated queue, so it would end the lease earlier than the others.
+    [Fact]
+    public void Expire_FirstBoundedExtension_EndsALeaseThatAnUnboundedOneKept()
+    {
+        KvStore store = new() { State = { Rules = RulesVersion.V7 } };
+        store.Apply(1, 0, new GrantLeaseCommand(7, 5000).Encode().Span);
+        store.Apply(2, 20_000, new ExpireLeasesCommand(1).Encode().Span);
+        store.Apply(3, 20_000, new ExpireLeasesCommand(1).Encode().Span);
+        store.Apply(4, 20_000, new UpgradeRulesCommand(RulesVersion.V8).Encode().Span);
+
+        store.Apply(5, 21_000, new ExpireLeasesCommand(2).Encode().Span);
+        store.Apply(6, 21_000, new ExpireLeasesCommand(2).Encode().Span);
+
+        store.Publish();
+        Assert.Null(store.Current.Table<LeasesView>().Find(7));
     }
 
     [Fact]

@@ -96,6 +96,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         (2, Gen.Select(Gen.OneOf(-1, 0, 5000, Attribution.MaxTimeMs), Gen.OneOf(1, 5000, 1L << 40, Attribution.MaxTimeMs),
             (idleMs, timeMs) => Encode(new SetClockCommand(timeMs, idleMs < 0 ? null : idleMs)))),
         (3, Gen.Select(Positive, Gen.OneOf(1, ExpireLeasesCommand.MaxWork), (term, work) => Encode(new ExpireLeasesCommand(term, work)))),
+        (1, Gen.Select(LeaseId, Gen.OneOf(-KvLease.MinTtlMs, 0, KvLease.MaxTtlMs)).Array[1, 3].Select(leases => Encode(new CheckpointLeasesCommand(leases)))),
         (1, Gen.Const(Encode(new UpgradeRulesCommand(RulesVersion.Latest)))));
 
     private Gen<KeyRange> Range => Gen.OneOf(

@@ -77,6 +77,8 @@ internal static class FrameSamples
         yield return Bytes(Results());
         yield return Bytes(MessageEncoder.Encode(Cluster, new ForwardStatusRequest(From, To, Term, [1000, 1001]), out _));
         yield return Bytes(Results(FrameKind.ForwardQueryResponse));
+        yield return Bytes(MessageEncoder.Encode(Cluster, new LeaseRequest(From, To, Term, 44, [5, -1], Renews: true), out _));
+        yield return Bytes(MessageEncoder.Encode(Cluster, new LeaseResponse(From, To, Term, 44, [new(6, 1000), new(-1, 0)]), out _));
         ClusterView view = new(true, From, Term, 9,
             [new ClusterMemberView(Members.Voters[0], IsVoter: true, IsCaughtUp: false, 9, 8, -1, new SnapshotTransfer(5, 7))]);
         yield return Bytes(MessageEncoder.Encode(Cluster, new ClusterStatusResponse(From, To, Term, 42, view), out _));

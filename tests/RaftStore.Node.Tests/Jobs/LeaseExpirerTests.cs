@@ -209,8 +209,8 @@ public sealed class LeaseExpirerTests
     private void AssertAllEndAfter(TestNode leader, int ttlMs)
     {
         long respondedMs = _cluster.NowMs;
-        _cluster.RunUntil(() => Count(leader) == 0, "the leases have ended", limitMs: ttlMs + 300);
-        Assert.InRange(_cluster.NowMs - respondedMs, ttlMs - 10, ttlMs + 300);
+        _cluster.RunUntil(() => Count(leader) == 0, "the leases have ended", limitMs: ttlMs + 350);
+        Assert.InRange(_cluster.NowMs - respondedMs, ttlMs - 10, ttlMs + 350);
     }
 
     private void Grant(TestNode node, long ttlMs)

@@ -41,8 +41,8 @@ public sealed class IdleLoopTests
     {
         Replica leader = cluster.Leader.Replica;
         cluster.Await(leader.WriteAsync(new GrantLeaseCommand(0, 2345).Encode(), cluster.NowMs + TestCluster.WriteTimeoutMs));
-        Assert.True(leader.Store!.HasLeases);
-        cluster.RunUntil(() => !leader.Store.HasLeases, "the lease ends");
+        Assert.True(leader.Store!.HasExpiringLeases);
+        cluster.RunUntil(() => !leader.Store.HasExpiringLeases, "the lease ends");
     });
 
     [Fact]

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json.Nodes;
+using RaftStore.Contracts;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 
@@ -23,6 +24,7 @@ public sealed class ThreeNodesTests
         await Task.WhenAll(all.Select(server => server.BecomesReadyAsync()));
         await ServesFromEveryNodeAsync(all);
         await TransactsFromEveryNodeAsync(all);
+        await RenewsInMemoryThroughEveryNodeAsync(all);
         await RedirectsToTheLeaderAsync(all);
         using StreamReader watch = new(await first.Client.GetStreamAsync("/v1/watch?key=shared&progress=100ms"));
         await second.DisposeAsync();
@@ -52,6 +54,32 @@ public sealed class ThreeNodesTests
         await ProblemAssert.IsAsync(ProblemType.NotReady, await server.Client.GetAsync("/readyz"));
         Assert.Equal("ok\n", await server.Client.GetStringAsync("/livez"));
         Assert.Contains("raftstore_formed 0\n", await server.Client.GetStringAsync("/metrics"), StringComparison.Ordinal);
+    }
+
+    // A slow machine may send any renewal through the log, and may leave any query without a response. So each must succeed only once.
+    private static async Task RenewsInMemoryThroughEveryNodeAsync(TestServer[] all)
+    {
+        using StringContent grant = new("""{"ttl":"1h","id":"7"}""", null, "application/json");
+        (await all[0].Client.PostAsync("/v1/leases", grant)).EnsureSuccessStatusCode();
+        foreach (TestServer server in all)
+        {
+            await TestServer.UntilAsync(async () =>
+            {
+                long before = (long)(await JsonAsync(server, "/v1/status"))["appliedIndex"]!;
+                using HttpResponseMessage renewed = await server.Client.PostAsync("/v1/leases/7/keepalive", null);
+                return renewed.IsSuccessStatusCode && (long)(await JsonAsync(server, "/v1/status"))["appliedIndex"]! == before;
+            }, "a renewal writes no entry");
+        }
+
+        foreach (TestServer server in all)
+        {
+            await TestServer.UntilAsync(
+                async () => ApiDuration.TryParse((string?)(await JsonAsync(server, "/v1/leases"))["leases"]?[0]!["remaining"], out long ms) && ms < 3_600_000,
+                "the remaining time falls");
+        }
+
+        (await all[0].Client.DeleteAsync("/v1/leases/7")).EnsureSuccessStatusCode();
+        await ProblemAssert.IsAsync(ProblemType.LeaseNotFound, await all[1].Client.PostAsync("/v1/leases/7/keepalive", null));
     }
 
     private static async Task ServesFromEveryNodeAsync(TestServer[] all)

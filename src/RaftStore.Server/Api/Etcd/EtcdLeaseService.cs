@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using Grpc.Core;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
@@ -46,14 +45,17 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     /// <summary>Renews leases until the client ends the stream. Responses are in the order of the requests.</summary>
     public async Task KeepAliveAsync(EtcdCall call, IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> responses)
     {
-        Channel<Task<LeaseKeepAliveResponse>> renewals = Channel.CreateBounded<Task<LeaseKeepAliveResponse>>(MaxRenewals);
-        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
-        Task responding = SendResponsesAsync();
+        using CancellationTokenSource failed = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
+        Task responding = Task.CompletedTask;
         try
         {
-            while (await requests.MoveNext(ended.Token))
+            for (long count = 1; await requests.MoveNext(failed.Token); count++)
             {
-                await renewals.Writer.WriteAsync(RenewAsync(call, requests.Current.Id), ended.Token);
+                responding = RespondAsync(responding, requests.Current.Id);
+                if (count % MaxRenewals == 0)
+                {
+                    await responding;
+                }
             }
         }
         catch (OperationCanceledException) when (!call.Cancelled.IsCancellationRequested)
@@ -62,23 +64,30 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         }
         finally
         {
-            renewals.Writer.Complete();
+            await responding.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         await responding;
 
-        async Task SendResponsesAsync()
+        async Task RespondAsync(Task previous, long id)
         {
             try
             {
-                await foreach (Task<LeaseKeepAliveResponse> renewal in renewals.Reader.ReadAllAsync(call.Cancelled))
-                {
-                    await responses.WriteAsync(await renewal, call.Cancelled);
-                }
+                // Create the response header before renewing the lease, so that the lease is guaranteed to have existed at the header's revision.
+                ResponseHeader header = node.Header();
+                ChangeOutcome outcome = await leases.RenewAsync(call.Service, id);
+                await previous;
+
+                // Report a TTL of 0 if the lease does not exist or the caller may not renew it. Returning an error would end the stream, and the client's other
+                // leases would no longer be renewed.
+                await responses.WriteAsync(outcome.Problem is { } refused && refused.Type != ProblemType.LeaseNotFound && refused.Type != ProblemType.Forbidden
+                    ? throw EtcdErrors.Of(refused)
+                    : new LeaseKeepAliveResponse { Header = header, Id = id, Ttl = (outcome.Result.Lease?.TtlMs ?? 0) / 1000 }, call.Cancelled);
             }
-            finally
+            catch
             {
-                await ended.CancelAsync();
+                await failed.CancelAsync();
+                throw;
             }
         }
     }
@@ -87,8 +96,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(EtcdCall call, LeaseTimeToLiveRequest request)
     {
         KvView view = await ReadAsync(call);
-        LeasesView leases = view.Table<LeasesView>();
-        if (leases.Find(request.Id) is not { } lease)
+        if (view.Table<LeasesView>().Find(request.Id) is not { } lease)
         {
             return new LeaseTimeToLiveResponse { Header = node.HeaderAt(view.Revision), Id = request.Id, Ttl = -1 };
         }
@@ -98,12 +106,13 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             view.Demand(lease);
         }
 
+        long remainingMs = await leases.RemainingMsAsync(call.Service, view, lease);
         using IDisposable? copying = await ReserveAsync(call, request.Keys ? lease.KeyBytes + ((long)lease.Keys.Count * ItemBytes) : 0);
         return new LeaseTimeToLiveResponse
         {
             Header = node.HeaderAt(view.Revision),
             Id = lease.Id,
-            Ttl = Math.Max(0, leases.EndOf(lease) - view.ClusterTimeMs) / 1000,
+            Ttl = remainingMs / 1000,
             GrantedTtl = lease.TtlMs / 1000,
             Keys = request.Keys ? [.. lease.Keys] : null,
         };
@@ -125,19 +134,6 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             Header = node.HeaderAt(view.Revision),
             Leases = [.. view.Table<LeasesView>().All.Select(lease => new LeaseStatus { Id = lease.Id })],
         };
-    }
-
-    private async Task<LeaseKeepAliveResponse> RenewAsync(EtcdCall call, long id)
-    {
-        // Create the response header before renewing the lease, so that the lease is guaranteed to have existed at the header's revision.
-        ResponseHeader header = node.Header();
-        ChangeOutcome outcome = await leases.RenewAsync(call.Service, id);
-
-        // Report a TTL of 0 if the lease does not exist or the caller may not renew it. Returning an error would end the stream, and the client's other leases
-        // would no longer be renewed.
-        return outcome.Problem is { } refused && refused.Type != ProblemType.LeaseNotFound && refused.Type != ProblemType.Forbidden
-            ? throw EtcdErrors.Of(refused)
-            : new LeaseKeepAliveResponse { Header = header, Id = id, Ttl = (outcome.Result.Lease?.TtlMs ?? 0) / 1000 };
     }
 
     /// <summary>Before a long list is copied: waits for its memory, and for a turn among the long reads.</summary>

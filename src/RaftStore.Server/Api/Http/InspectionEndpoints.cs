@@ -4,11 +4,13 @@ using RaftStore.Kv.History;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.History;
 using RaftStore.Services.Inspection;
+using RaftStore.Services.Leases;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Overviews for operators and the dashboard: prefixes, locks, traffic and events.</summary>
-internal sealed class InspectionEndpoints(KvService store, NodeService node, KeyTreeService prefixes, TrafficSampler traffic, CommonHeaders common)
+internal sealed class InspectionEndpoints(
+    KvService store, LeaseService leases, NodeService node, KeyTreeService prefixes, TrafficSampler traffic, CommonHeaders common)
 {
     private const int DefaultLimit = 100;
     private const int MaxRanked = 20;
@@ -59,11 +61,12 @@ internal sealed class InspectionEndpoints(KvService store, NodeService node, Key
 
     /// <summary>Handles <c>GET /v1/locks</c>.</summary>
     private ValueTask<Problem?> LocksAsync(HttpContext context, ApiRequest request) =>
-        ReadAsync(context, request, ForLocks, (prefix, read) =>
+        ReadAsync(context, request, ForLocks, async (prefix, read) =>
         {
-            KvReader reader = read.Reader!;
-            List<HeldLock> locks = HeldLocks.List(reader, prefix, LimitOf(request), out bool more);
-            return new(common.WriteJson(context.Response, new LockList([.. locks.Select(held => Describe(held, reader.View))], more), reader.View.Revision));
+            KvView view = read.Reader!.View;
+            List<HeldLock> locks = HeldLocks.List(read.Reader, prefix, LimitOf(request), out bool more);
+            LockQueueInfo[] queues = await Task.WhenAll(locks.Select(held => DescribeAsync(request.Call, held, view)));
+            return common.WriteJson(context.Response, new LockList(queues, more), view.Revision);
         });
 
     /// <summary>Handles <c>GET /v1/traffic</c>.</summary>
@@ -91,23 +94,22 @@ internal sealed class InspectionEndpoints(KvService store, NodeService node, Key
 
     private static PrefixEntry Describe(PrefixNode entry) => new(entry.Key, entry.IsPrefix, entry.Keys, entry.Bytes);
 
-    private static LockQueueInfo Describe(HeldLock held, KvView view)
+    private async Task<LockQueueInfo> DescribeAsync(ServiceCallContext call, HeldLock held, KvView view)
     {
-        LockClaimInfo[] claims = [.. held.Claims.Select(claim => Describe(claim, view))];
+        LockClaimInfo[] claims = await Task.WhenAll(held.Claims.Select(claim => DescribeAsync(call, claim, view)));
         return new LockQueueInfo(held.Name, held.IsEtcd ? "etcd" : "http", held.Claims[0].Token, claims[0], held.Waiting, claims[1..]);
     }
 
-    private static LockClaimInfo Describe(LockClaim claim, KvView view)
+    private async Task<LockClaimInfo> DescribeAsync(ServiceCallContext call, LockClaim claim, KvView view)
     {
-        LeasesView leases = view.Table<LeasesView>();
         LockClaimInfo info = new(claim.Owner, claim.Lease, Since: HistoryService.TimeOf(claim.SinceMs));
-        if (leases.Find(claim.Lease) is not { } lease)
+        if (view.Table<LeasesView>().Find(claim.Lease) is not { } lease)
         {
             return info;
         }
 
         Author account = view.AuthorOf(lease.Owner);
-        string remaining = ApiDuration.Format(Math.Max(0, leases.EndOf(lease) - view.ClusterTimeMs));
+        string remaining = ApiDuration.Format(await leases.RemainingMsAsync(call, view, lease));
         return info with { Remaining = remaining, Account = account.Name, AccountKind = HistoryService.NameOf(account.Kind) };
     }
 

@@ -62,9 +62,9 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
     }
 
     /// <summary>Writes a <see cref="LeaseInfo"/> without its closing brace. Leases and their keys are streamed, because there can be millions.</summary>
-    private static void WriteLease(PipeWriter writer, KvView view, KvLease lease)
+    private static void WriteLease(PipeWriter writer, KvLease lease, long remainingMs)
     {
-        string remaining = ApiDuration.Format(Math.Max(0, view.Table<LeasesView>().EndOf(lease) - view.ClusterTimeMs));
+        string remaining = ApiDuration.Format(remainingMs);
         Encoding.ASCII.GetBytes(
             string.Create(CultureInfo.InvariantCulture, $"{{\"id\":\"{lease.Id}\",\"ttl\":\"{ApiDuration.Format(lease.TtlMs)}\",\"remaining\":\"{remaining}\""),
             writer);
@@ -76,20 +76,18 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         PipeWriter writer = response.BodyWriter;
         bool plain = utf8 && lease.Keys.Take(limit).All(key => Utf8.IsValid(key));
         writer.Write(!utf8 ? ",\"keys\":"u8 : plain ? ",\"encoding\":\"utf8\",\"keys\":"u8 : ",\"encoding\":\"base64\",\"keys\":"u8);
-        await WriteLimitedAsync(response, lease.Keys, limit, key => writer.WriteShortString(key, plain));
-    }
-
-    /// <summary>Writes the first items as a list, and then whether there are more.</summary>
-    private static async ValueTask WriteLimitedAsync<T>(HttpResponse response, IEnumerable<T> items, int limit, Action<T> writeItem)
-    {
-        int written = 0;
-        bool isOpen = await response.WriteListAsync(items.Take(limit), item =>
+        await WriteLimitedAsync(response, lease.Keys.Take(limit), lease.Keys.Count > limit, key =>
         {
-            writeItem(item);
-            written++;
+            writer.WriteShortString(key, plain);
             return ValueTask.FromResult(true);
         });
-        response.BodyWriter.Write(isOpen && written == limit && items.Skip(limit).Any() ? ",\"more\":true"u8 : ""u8);
+    }
+
+    /// <summary>Writes items as a list, and then whether there are more.</summary>
+    private static async ValueTask WriteLimitedAsync<T>(HttpResponse response, IEnumerable<T> items, bool hasMore, Func<T, ValueTask<bool>> writeItem)
+    {
+        bool isOpen = await response.WriteListAsync(items, writeItem);
+        response.BodyWriter.Write(isOpen && hasMore ? ",\"more\":true"u8 : ""u8);
     }
 
     private static int LimitOf(ApiRequest request) => (int?)Parameters.LeaseLimit.Of(request.Target) ?? int.MaxValue;
@@ -151,8 +149,9 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
             }
         }
 
+        long remainingMs = await leases.RemainingMsAsync(request.Call, view, lease);
         PipeWriter writer = Begin(context.Response, view);
-        WriteLease(writer, view, lease);
+        WriteLease(writer, lease, remainingMs);
         if (wantsKeys)
         {
             await WriteKeysAsync(context.Response, lease, Parameters.IsUtf8(request.Target), LimitOf(request));
@@ -179,10 +178,12 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
 
         PipeWriter writer = Begin(context.Response, view);
         writer.Write("{\"leases\":"u8);
-        await WriteLimitedAsync(context.Response, table.All, LimitOf(request), lease =>
+        IEnumerable<(KvLease Lease, Task<long> RemainingMs)> items = leases.WithRemainingTime(request.Call, view, table.All.Take(LimitOf(request)));
+        await WriteLimitedAsync(context.Response, items, table.LeaseCount > LimitOf(request), async item =>
         {
-            WriteLease(writer, view, lease);
+            WriteLease(writer, item.Lease, await item.RemainingMs);
             writer.Write("}"u8);
+            return true;
         });
         writer.Write("}"u8);
         return null;

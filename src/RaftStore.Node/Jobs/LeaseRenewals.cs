@@ -1,0 +1,186 @@
+using System.Runtime.InteropServices;
+using RaftStore.Kv.Tables;
+using RaftStore.Node.Loop;
+using RaftStore.Node.StateMachine;
+
+namespace RaftStore.Node.Jobs;
+
+/// <summary>Renews leases in the leader's memory, and checkpoints those whose renewals have stopped (ADR 42). Event loop only.</summary>
+/// <remarks>A lease that is <see cref="KvLease.IsRenewedInMemory"/> cannot expire, so the log need not hear of its renewals. A new leader does not know when
+/// the leases that it inherits were last renewed. It checkpoints them as renewed at its takeover, which the next leader then cannot repeat.</remarks>
+internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
+{
+    /// <summary>A lease is checkpointed once it has not been renewed for two thirds of its TTL, or for this long. So a change of leader adds no more than this
+    /// to the life of an abandoned lease. Renewals that are even rarer cost little in the log.</summary>
+    private const long MaxIdleMs = 300_000;
+
+    /// <summary>The leases that become idle within this many milliseconds share a log entry.</summary>
+    private const int CheckIntervalMs = 100;
+
+    private readonly Dictionary<long, Renewal> _leases = [];
+
+    // Each lease of _leases, by a time at or before which it becomes idle. A renewal does not move it.
+    private readonly SortedSet<(long CheckMs, long Id)> _queue = [];
+
+    // The leases in the checkpoint that is not applied yet. A renewal in memory would be lost.
+    private readonly HashSet<long> _checkpointing = [];
+
+    // The term in which this node has taken over as the leader; 0 if it does not lead.
+    private long _term;
+
+    // The time of the latest response that an earlier leader's renewal can have.
+    private long _inheritedMs;
+
+    // The lowest id that may belong to an inherited lease without a checkpoint; null once all have one.
+    private long? _nextInherited;
+    private long _nextCheckMs;
+
+    public override long DueMs => _term != 0 && _nextCheckMs <= context.NowMs ? NextTick : Never;
+
+    /// <summary>True while a checkpoint is not applied yet. It can make leases due at once.</summary>
+    public bool IsCheckpointing => !proposer.IsFree;
+
+    /// <summary>The latest time of the response to a renewal in memory that has arrived by now.</summary>
+    private long ResponseMs => context.NowMs + LeaseReport.ResponseTimeMs;
+
+    /// <summary>Reports on leases, and renews those that can be renewed in memory if <paramref name="renews"/> is true.</summary>
+    /// <returns>An element for each lease; none unless this node has taken over as the leader of the given term.</returns>
+    public LeaseTime[] Handle(long term, long[] ids, bool renews)
+    {
+        if (_term == 0 || term != _term)
+        {
+            return [];
+        }
+
+        KvView view = applier.Store!.Current;
+        return Array.ConvertAll(ids, id =>
+        {
+            if (!_leases.TryGetValue(id, out Renewal? lease))
+            {
+                return new LeaseTime(LoggedMs: -1, view.Table<LeasesView>().Find(id) is { } logged ? view.RemainingMsOf(logged) : 0);
+            }
+
+            bool isRenewable = !_checkpointing.Contains(id);
+            lease.RenewedMs = renews && isRenewable ? ResponseMs : lease.RenewedMs;
+            return new LeaseTime(isRenewable ? lease.LoggedMs : -1, Math.Clamp(lease.RenewedMs + lease.TtlMs - context.NowMs, 0, lease.TtlMs));
+        });
+    }
+
+    public override void Submit()
+    {
+        if (_term != 0 && (!context.IsLeader || _term != context.Core.Term || applier.Store is null))
+        {
+            StepDown();
+        }
+
+        if (!proposer.IsFree || applier.Store is not { } store)
+        {
+            return;
+        }
+
+        if (_term == 0)
+        {
+            (_term, _inheritedMs, _nextInherited, _nextCheckMs) = (context.Core.Term, ResponseMs, long.MinValue, context.NowMs);
+            store.LeaseObserver = Changed;
+        }
+
+        _checkpointing.Clear();
+        if (context.NowMs >= _nextCheckMs)
+        {
+            bool hasMore = _nextInherited is { } fromId ? CheckpointInherited(store, fromId) : CheckpointIdle();
+            _nextCheckMs = context.NowMs + (hasMore ? 0 : CheckIntervalMs);
+        }
+    }
+
+    private void StepDown()
+    {
+        _term = 0;
+        applier.Store?.LeaseObserver = null;
+        _leases.Clear();
+        _leases.TrimExcess();
+        _queue.Clear();
+    }
+
+    /// <returns>True if there is more to do at once.</returns>
+    private bool CheckpointInherited(KvStore store, long fromId)
+    {
+        long[] ids = [.. store.FindLeasesInMemory(fromId).Take(CheckpointLeasesCommand.MaxCount + 1)];
+        if (!TryCheckpoint([.. ids.Take(CheckpointLeasesCommand.MaxCount).Where(id => !_leases.ContainsKey(id))]))
+        {
+            return false;
+        }
+
+        _nextInherited = ids.Length > CheckpointLeasesCommand.MaxCount ? ids[^1] : null;
+        return _nextInherited is not null;
+    }
+
+    /// <returns>True if there is more to do at once.</returns>
+    private bool CheckpointIdle()
+    {
+        if (_queue.Count == 0 || _queue.Min.CheckMs > context.NowMs)
+        {
+            return false;
+        }
+
+        long[] due = [.. _queue.TakeWhile(queued => queued.CheckMs <= context.NowMs).Take(CheckpointLeasesCommand.MaxCount).Select(queued => queued.Id)];
+        Array.ForEach(due, id => Requeue(id, _leases[id]));
+        return TryCheckpoint(Array.FindAll(due, id => _leases[id].CheckMs <= context.NowMs)) && due.Length == CheckpointLeasesCommand.MaxCount;
+    }
+
+    private bool TryCheckpoint(long[] ids)
+    {
+        if (ids.Length == 0)
+        {
+            return true;
+        }
+
+        // The ages count back from the entry's time, so that must not be older than this iteration.
+        context.Core.ProposalTimeMs = context.NowMs;
+        CheckpointLeasesCommand command = new([.. ids.Select(id => (id, context.NowMs - (_leases.GetValueOrDefault(id)?.RenewedMs ?? _inheritedMs)))]);
+        if (!proposer.TryPropose(command))
+        {
+            return false;
+        }
+
+        _checkpointing.UnionWith(ids);
+        return true;
+    }
+
+    private void Changed(KvLease logged, bool isRenewedInMemory)
+    {
+        if (!isRenewedInMemory)
+        {
+            if (_leases.Remove(logged.Id, out Renewal? ended))
+            {
+                _queue.Remove((ended.CheckMs, logged.Id));
+            }
+
+            return;
+        }
+
+        Renewal lease = CollectionsMarshal.GetValueRefOrAddDefault(_leases, logged.Id, out _) ??= new Renewal();
+        (lease.LoggedMs, lease.TtlMs, lease.RenewedMs) = (logged.RenewedMs, logged.TtlMs, ResponseMs);
+        Requeue(logged.Id, lease);
+    }
+
+    private void Requeue(long id, Renewal lease)
+    {
+        _queue.Remove((lease.CheckMs, id));
+        lease.CheckMs = lease.RenewedMs + Math.Min(lease.TtlMs / 3 * 2, MaxIdleMs);
+        _queue.Add((lease.CheckMs, id));
+    }
+
+    private sealed class Renewal
+    {
+        public long TtlMs { get; set; }
+
+        /// <summary>The lease's <see cref="KvLease.RenewedMs"/>, in cluster time.</summary>
+        public long LoggedMs { get; set; }
+
+        /// <summary>The time from which the TTL counts, on this node's clock.</summary>
+        public long RenewedMs { get; set; }
+
+        /// <summary>The lease's place in the queue, on this node's clock.</summary>
+        public long CheckMs { get; set; }
+    }
+}
