@@ -224,8 +224,8 @@ internal sealed record ServerSettings(FlagSet Flags)
     public Version EtcdVersion { get; } = Flags.Version("etcd-version", new Version(3, 5, 30),
         "The version reported to etcd's clients, for tools that require a later etcd. It changes no behaviour.");
 
-    public int EtcdProgressMs { get; } = Flags.Duration("etcd-progress-interval", 2 * Second, 100, Hour,
-        "How often an idle watch of etcd's API reports its progress, if it asks for that.");
+    public int EtcdProgressMs { get; } = Flags.Duration("etcd-progress-interval", 10 * Minute, 100, Hour,
+        "How often an idle watch of etcd's API reports its progress, if it asks for that. It reports earlier if the store's revision has moved.");
 
     public bool InjectsFaults { get; init; } = Flags.Switch("enable-fault-injection",
         "Serves /v1/faults: anyone who reaches --listen can make this node lose or delay messages, stall its log or skew its clock. Also needs --insecure "

@@ -5,13 +5,13 @@ using RaftStore.Services.Watches;
 
 namespace RaftStore.Services.Etcd;
 
-/// <summary>One of the watches that share a <see cref="WatchSession"/>.</summary>
-internal sealed class EtcdWatcher : IDisposable
+/// <summary>One of the watches that share a <see cref="WatchSession"/>. The session's lock guards its properties.</summary>
+internal sealed class EtcdWatcher : IWatchListener
 {
     /// <summary>If the client allows fragments, a response is split when its keys and values exceed this many bytes.</summary>
     private const long MaxFragmentBytes = 1 << 20;
 
-    /// <summary>If more than this many revisions are pending, several revisions are batched into one response.</summary>
+    /// <summary>If a stream has more than this many responses pending, a watch sends several revisions in one response.</summary>
     private const int MaxSeparate = 32;
 
     /// <summary>The maximum number of revisions in one response, as in etcd.</summary>
@@ -20,42 +20,47 @@ internal sealed class EtcdWatcher : IDisposable
     /// <summary>The approximate size of an event in a message, without its keys and values, in bytes.</summary>
     private const int EventOverheadBytes = 32;
 
-    private readonly CancellationTokenSource _end;
+    private readonly WorkQueue<EtcdWatcher> _woken;
+    private readonly long _createdRevision;
+    private readonly bool _allowsFragments;
+    private bool _isQueued;
 
-    private readonly long _startRevision;
-
-    /// <summary>Takes ownership of the stream.</summary>
+    /// <summary>Becomes the listener of the stream.</summary>
     /// <param name="id">The watch's id within the client's stream.</param>
     /// <param name="request">What the client asked for.</param>
     /// <param name="stream">The source of the watch's changes.</param>
-    /// <param name="startRevision">The store's revision when the watch begins.</param>
-    /// <param name="sessionEnd">Cancelled when the client's stream ends.</param>
-    public EtcdWatcher(long id, WatchCreateRequest request, WatchStream stream, long startRevision, CancellationToken sessionEnd)
+    /// <param name="createdRevision">The store's revision when the watch begins.</param>
+    /// <param name="woken">The queue that the watch joins when it has something to do.</param>
+    public EtcdWatcher(long id, WatchCreateRequest request, WatchStream stream, long createdRevision, WorkQueue<EtcdWatcher> woken)
     {
-        _startRevision = startRevision;
-        Id = id;
-
-        // The filters are in the query by now, and a client can make their list long.
-        Request = request with { Filters = null };
-        Stream = stream;
-        _end = CancellationTokenSource.CreateLinkedTokenSource(sessionEnd);
-        Ended = _end.Token;
+        (Id, Stream, _createdRevision, _woken) = (id, stream, createdRevision, woken);
+        (StartRevision, _allowsFragments) = (request.StartRevision, request.Fragment);
+        stream.Listener = this;
     }
 
     /// <summary>The watch's id within its gRPC stream.</summary>
     public long Id { get; }
 
-    /// <summary>The request that created the watch.</summary>
-    public WatchCreateRequest Request { get; }
+    /// <summary>The first revision that the client asked for; 0 if it named none.</summary>
+    public long StartRevision { get; }
 
     /// <summary>The source of the watch's events.</summary>
     public WatchStream Stream { get; }
 
-    /// <summary>The messages that have been read from the stream, but not sent yet.</summary>
-    public List<WatchMessage> Unsent { get; } = [];
+    /// <summary>Null if the client has not asked for periodic progress notifications.</summary>
+    public ProgressSubscription? Progress { get; set; }
 
-    /// <summary>Cancelled when the watch ends.</summary>
-    public CancellationToken Ended { get; }
+    /// <summary>The messages that have been read from the stream, but not sent yet; null while the watch is idle.</summary>
+    public List<WatchMessage>? Unsent { get; set; }
+
+    /// <summary>True while the watch waits for history or memory. Only the task that waits may use <see cref="Stream"/> then.</summary>
+    public bool IsCatchingUp { get; set; }
+
+    /// <summary>True if the watch was woken while it was catching up.</summary>
+    public bool HasMissedWake { get; set; }
+
+    /// <summary>True once the watch must send nothing more.</summary>
+    public bool IsEnded { get; set; }
 
     /// <summary>The query for a watch request; null if the requested range is empty.</summary>
     public static WatchQuery? ToQuery(WatchCreateRequest request)
@@ -69,32 +74,47 @@ internal sealed class EtcdWatcher : IDisposable
         };
     }
 
-    /// <summary>Groups changes into responses. As in etcd, revisions from before the watch was created are sent in batches of <see cref="MaxRevisions"/>. Each
-    /// revision from after the watch was created is sent in its own response. A revision is split only if the client allows fragments.</summary>
-    /// <returns>Each response, with the revision for its header.</returns>
-    /// <param name="isEncoded">True for gRPC, where each event is encoded once and shared by all watches; false for JSON.</param>
-    public IEnumerable<(WatchResponse Response, long Revision)> ToResponses(IReadOnlyList<WatchMessage> messages, bool isEncoded)
+    /// <inheritdoc/>
+    public void Wake()
     {
-        List<WatchedChange> events = [];
+        if (!Interlocked.Exchange(ref _isQueued, true))
+        {
+            _woken.Add(this);
+        }
+    }
+
+    /// <summary>Lets the watch join its queue again. Call this before reading, so that no change after the read is missed.</summary>
+    public void NoteDequeued() => Interlocked.Exchange(ref _isQueued, false);
+
+    /// <summary>Groups <see cref="Unsent"/> into responses. As in etcd, revisions from before the watch was created are sent in batches of
+    /// <see cref="MaxRevisions"/>. Each later revision has its own response, unless the stream is behind. A revision is split only if the client allows
+    /// fragments.</summary>
+    /// <param name="waitingWatches">How many watches of the stream have something to send, including this one.</param>
+    /// <param name="isEncoded">True for gRPC, where each event is encoded once and shared by all watches; false for JSON.</param>
+    public void AddEvents(WatchBatch batch, int waitingWatches, bool isEncoded)
+    {
+        List<WatchMessage> messages = Unsent!;
+        List<WatchedChange> events = new(messages.Count);
         (long bytes, int revisions) = (0, 0);
+        bool isBehind = (long)messages.Count * waitingWatches > MaxSeparate;
         foreach (WatchMessage message in messages)
         {
             // Many clients reject messages larger than 4 MiB, so a batch for a slow client must stay below that size.
-            bool isSeparate = message.Revision > _startRevision && (messages.Count <= MaxSeparate || bytes + message.Bytes > MaxFragmentBytes);
+            bool isSeparate = message.Revision > _createdRevision && (!isBehind || bytes + message.Bytes > MaxFragmentBytes);
             if (events.Count > 0 && (isSeparate || revisions == MaxRevisions))
             {
-                yield return ToResponse(events, isEncoded, isFragment: false);
-                (events, bytes, revisions) = ([], 0, 0);
+                EndResponse(isFragment: false);
+                revisions = 0;
             }
 
             revisions++;
-            foreach (WatchedChange change in message.Changes)
+            for (int i = 0; i < message.Changes.Count; i++)
             {
+                WatchedChange change = message.Changes[i];
                 long size = change.Bytes + EventOverheadBytes;
-                if (Request.Fragment && events.Count > 0 && bytes + size > MaxFragmentBytes)
+                if (_allowsFragments && events.Count > 0 && bytes + size > MaxFragmentBytes)
                 {
-                    yield return ToResponse(events, isEncoded, isFragment: true);
-                    (events, bytes) = ([], 0);
+                    EndResponse(isFragment: true);
                 }
 
                 events.Add(change);
@@ -102,30 +122,37 @@ internal sealed class EtcdWatcher : IDisposable
             }
         }
 
-        yield return ToResponse(events, isEncoded, isFragment: false);
+        EndResponse(isFragment: false);
+        Progress?.NoteEvents(messages[^1].Revision);
+        batch.Hold(this);
+
+        void EndResponse(bool isFragment)
+        {
+            batch.Add(ToResponse(events, isEncoded, isFragment), bytes);
+            events.Clear();
+            bytes = 0;
+        }
     }
 
-    /// <summary>Ends the watch. May be called more than once.</summary>
-    public void End() => _end.Cancel();
-
-    /// <inheritdoc/>
-    public void Dispose()
+    /// <summary>Drops <see cref="Unsent"/>, and releases its memory.</summary>
+    public void ReleaseMessages()
     {
-        Stream.Dispose();
-        _end.Dispose();
+        Unsent = null;
+        Stream.ReleaseMessages();
     }
 
     /// <summary>Encodes a change once, and caches the bytes for all other watches.</summary>
     private static byte[] Encode(WatchedChange change) => change.Encoded
         ??= EtcdMarshaller<WatchResponse>.Encode(new WatchResponse { Events = [ToEvent(change)] }, new((int)change.Bytes + (4 * EventOverheadBytes)));
 
-    private (WatchResponse, long) ToResponse(List<WatchedChange> changes, bool isEncoded, bool isFragment)
+    private WatchResponse ToResponse(List<WatchedChange> changes, bool isEncoded, bool isFragment) => new()
     {
-        WatchResponse response = isEncoded
-            ? new() { WatchId = Id, Fragment = isFragment, EncodedEvents = changes.ConvertAll(Encode) }
-            : new() { WatchId = Id, Fragment = isFragment, Events = changes.ConvertAll(ToEvent) };
-        return (response, Math.Max(_startRevision, changes[^1].Item.ModRevision));
-    }
+        Header = Stream.Owner.Host.HeaderAt(Math.Max(_createdRevision, changes[^1].Item.ModRevision)),
+        WatchId = Id,
+        Fragment = isFragment,
+        EncodedEvents = isEncoded ? changes.ConvertAll(Encode) : null,
+        Events = isEncoded ? null : changes.ConvertAll(ToEvent),
+    };
 
     private static Event ToEvent(WatchedChange change) => change.Item.Version == 0
         ? new Event

@@ -1,6 +1,7 @@
 using System.Runtime.ExceptionServices;
 using Grpc.Core;
 using RaftStore.Etcd;
+using RaftStore.Node;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
@@ -9,10 +10,9 @@ using AsyncExclusiveLock = DotNext.Threading.AsyncExclusiveLock;
 
 namespace RaftStore.Services.Etcd;
 
-/// <summary>One gRPC stream of watches. Each watch reads its changes in its own task; a lock serializes their responses.</summary>
-internal sealed class WatchSession(
-    ReplicaHost host, KvService store, WatchService watches, ServerSettings settings, WatchCall call, IServerStreamWriter<WatchResponse> responses)
-    : IAsyncDisposable
+/// <summary>One gRPC stream of watches. An idle watch is only an entry in a table. A watch with new changes joins a queue, and the responses of all queued
+/// watches are sent together. A watch that must wait for history or memory moves to a second queue, so that it does not hold up the others.</summary>
+internal sealed class WatchSession : IAsyncDisposable
 {
     /// <summary>The watch id in responses that concern either no watch or all watches.</summary>
     private const long NoWatch = -1;
@@ -24,6 +24,12 @@ internal sealed class WatchSession(
     /// <summary>How long a new watch waits for this node to catch up, in milliseconds.</summary>
     private const int ConfirmTimeoutMs = 2000;
 
+    /// <summary>For how long further watches of the stream may rely on that confirmation, in milliseconds.</summary>
+    private const int ConfirmReuseMs = 100;
+
+    /// <summary>How many watches are read or closed before other work gets a turn. That takes about a millisecond.</summary>
+    private const int WatchesPerTurn = 256;
+
     /// <summary>The maximum number of ids to remember for watches that a compaction has ended. Some clients never cancel a compacted watch.</summary>
     private const int MaxCompacted = 10_000;
 
@@ -33,27 +39,38 @@ internal sealed class WatchSession(
     /// <summary>How long the stream of an unauthenticated client stays open. An unauthenticated client cannot create watches.</summary>
     private static readonly TimeSpan UnauthenticatedLifetime = TimeSpan.FromSeconds(8);
 
-    private static readonly TimeSpan LongTime = TimeSpan.FromHours(1);
-
     /// <summary>The initial polling delay while a progress request waits for all changes to be sent.</summary>
     private static readonly TimeSpan ProgressDelay = TimeSpan.FromMilliseconds(5);
 
     private static readonly TimeSpan MaxProgressDelay = TimeSpan.FromSeconds(1);
 
-    private readonly CancellationTokenSource _end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
+    private readonly ReplicaHost _host;
+    private readonly KvService _store;
+    private readonly WatchService _service;
+    private readonly WatchCall _call;
+    private readonly IServerStreamWriter<WatchResponse> _responses;
+    private readonly WatchOwner _owner;
+    private readonly CancellationTokenSource _end;
 
-    /// <summary>Guards the response stream and the set of watches.</summary>
+    /// <summary>Guards the response stream and the watches.</summary>
     private readonly AsyncExclusiveLock _sendLock = new();
 
-    /// <inheritdoc cref="WatchStream.Turn"/>
-    private readonly AsyncExclusiveLock _turn = new();
+    /// <summary>The watches that may have something to send.</summary>
+    private readonly WorkQueue<EtcdWatcher> _woken;
+
+    /// <summary>The watches that read history or wait for memory. They take turns, because only one could send its messages anyway.</summary>
+    private readonly WorkQueue<EtcdWatcher> _catchingUp;
 
     private readonly Dictionary<long, EtcdWatcher> _watches = [];
 
     /// <summary>As in etcd, a watch that was ended by a compaction keeps its id until the client cancels the watch.</summary>
     private readonly HashSet<long> _compacted = [];
 
+    /// <summary>The watches that have ended while they were catching up. They are closed when that read returns.</summary>
+    private readonly HashSet<EtcdWatcher> _ending = [];
+
     private readonly List<Task> _tasks = [];
+    private long _confirmedUntilMs = long.MinValue;
     private long _nextId;
     private int _progressRequests;
 
@@ -64,16 +81,27 @@ internal sealed class WatchSession(
     private long _notifiedRevision;
     private volatile ExceptionDispatchInfo? _failure;
 
+    public WatchSession(ReplicaHost host, KvService store, WatchService watches, WatchCall call, IServerStreamWriter<WatchResponse> responses)
+    {
+        (_host, _store, _service, _call, _responses) = (host, store, watches, call, responses);
+        _end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
+        (_woken, _catchingUp) = (new(ServeWokenAsync), new(CatchUpAsync));
+
+        // When a watch starts at a past revision, etcd's clients expect all the past changes in one response.
+        _owner = watches.NewOwner(call.Service.Caller);
+        (_owner.PieceBytes, _owner.NeedsLeader, _owner.MemoryOwner) = (MaxHistoryBytes, false, call.MemoryOwner);
+    }
+
     /// <summary>The open watches, for the simulator's checks. Not thread-safe.</summary>
     internal IReadOnlyCollection<EtcdWatcher> Watches => _watches.Values;
 
-    private bool IsLeaderless => host.StartedReplica.Status.IsLeaderless;
+    private bool IsLeaderless => _host.StartedReplica.Status.IsLeaderless;
 
     /// <summary>Handles the client's requests until it disconnects.</summary>
     /// <exception cref="RpcException">This node cannot serve the stream any more.</exception>
     public async Task RunAsync(IAsyncStreamReader<WatchRequest> requests)
     {
-        if (call.Service.Caller.Refusal is { } unauthenticated)
+        if (_call.Service.Caller.Refusal is { } unauthenticated)
         {
             _failure = ExceptionDispatchInfo.Capture(EtcdErrors.Of(unauthenticated));
             _tasks.Add(EndLaterAsync());
@@ -96,6 +124,16 @@ internal sealed class WatchSession(
     {
         _end.Cancel();
         await Task.WhenAll(_tasks).SuppressThrowing();
+        await _woken.DrainAsync();
+        await _catchingUp.DrainAsync();
+        foreach ((int i, EtcdWatcher watch) in _watches.Values.Concat(_ending).Index())
+        {
+            Close(watch);
+            if (i % WatchesPerTurn == WatchesPerTurn - 1)
+            {
+                await Task.Yield();
+            }
+        }
 
         // The locks have no waiters left, and hold no resource. Disposing of one formats a stack trace, which costs more than the rest of a stream.
         _end.Dispose();
@@ -103,7 +141,7 @@ internal sealed class WatchSession(
 
     private async Task EndLaterAsync()
     {
-        await Task.Delay(UnauthenticatedLifetime, host.Time, _end.Token);
+        await Task.Delay(UnauthenticatedLifetime, _host.Time, _end.Token);
         _end.Cancel();
     }
 
@@ -111,11 +149,6 @@ internal sealed class WatchSession(
     {
         while (await requests.MoveNext(_end.Token))
         {
-            if (_tasks.Count > 2 * _watches.Count)
-            {
-                _tasks.RemoveAll(task => task.IsCompletedSuccessfully);
-            }
-
             WatchRequest request = requests.Current;
             if (request.CreateRequest is { } create)
             {
@@ -123,23 +156,24 @@ internal sealed class WatchSession(
             }
             else if (request.CancelRequest is { } cancel)
             {
-                await EndAsync(cancel.WatchId, new WatchResponse { WatchId = cancel.WatchId, Canceled = true });
+                await SendAsync(batch => End(batch, new WatchResponse { WatchId = cancel.WatchId, Canceled = true }));
             }
-            else if (request.ProgressRequest is not null && call.Service.Caller.Refusal is null && Interlocked.Increment(ref _progressRequests) == 1)
+            else if (request.ProgressRequest is not null && _call.Service.Caller.Refusal is null && Interlocked.Increment(ref _progressRequests) == 1)
             {
+                _tasks.RemoveAll(task => task.IsCompletedSuccessfully);
                 _tasks.Add(ServeProgressRequestsAsync());
             }
         }
 
         // The client has half-closed the stream, and keeps reading.
-        await host.DelayAsync(Timeout.Infinite, _end.Token).SuppressThrowing();
+        await _host.DelayAsync(Timeout.Infinite, _end.Token).SuppressThrowing();
     }
 
     private async Task CreateAsync(WatchCreateRequest request)
     {
         WatchQuery? query = EtcdWatcher.ToQuery(request);
         string? refusal = request.StartRevision < 0 ? EtcdErrors.Compacted().Status.Detail
-            : call.Service.Caller.Refusal is { } unauthenticated ? ReasonOf(EtcdErrors.Of(unauthenticated))
+            : _call.Service.Caller.Refusal is { } unauthenticated ? ReasonOf(EtcdErrors.Of(unauthenticated))
             : query is null ? "mvcc: watcher range is empty" : null;
         (WatchStream? stream, Problem? problem) = (null, null);
         try
@@ -156,7 +190,7 @@ internal sealed class WatchSession(
         if (refusal is not null)
         {
             // The other watches of the stream continue.
-            await SendAsync(Refusal(refusal));
+            await SendAsync(batch => batch.Add(Refusal(refusal)));
             return;
         }
 
@@ -167,76 +201,70 @@ internal sealed class WatchSession(
 
         try
         {
-            await AddAsync(request, stream);
+            await SendAsync(batch => Add(batch, request, stream));
         }
-        catch (Exception)
+        finally
         {
-            stream?.Dispose();
-            throw;
+            // A stream with a listener belongs to its watch.
+            if (stream is { Listener: null })
+            {
+                stream.Dispose();
+            }
         }
     }
 
     /// <summary>Opens a watch. By default, the watch starts after all acknowledged writes. If no quorum is reachable, the watch starts at this node's local
     /// revision, as in etcd.</summary>
-    private async Task<(WatchStream?, Problem?)> OpenAsync(WatchQuery query, long startRevision)
+    private async ValueTask<(WatchStream?, Problem?)> OpenAsync(WatchQuery query, long startRevision)
     {
         long after = startRevision - 1;
         if (startRevision == 0)
         {
-            if (!IsLeaderless)
+            if (NeedsConfirmation(_host.StartedReplica.Status))
             {
-                await host.StartedReplica.ConfirmReadAsync(host.Clock.NowMs + ConfirmTimeoutMs);
+                long nowMs = _host.Clock.NowMs;
+                bool isConfirmed = await _host.StartedReplica.ConfirmReadAsync(nowMs + ConfirmTimeoutMs) == RefusalReason.None;
+                _confirmedUntilMs = isConfirmed ? _host.Clock.NowMs + ConfirmReuseMs : long.MinValue;
             }
 
-            after = host.Header().Revision;
+            after = _host.StartedReplica.View?.Revision ?? 0;
         }
 
-        return await watches.WatchAsync(call.Service, query, after);
+        return await _service.WatchAsync(_call.Service, query, after, _owner);
     }
+
+    /// <summary>A quorum's confirmation costs more than the rest of a new watch. So a burst of watches shares one, while this node has applied every entry
+    /// that it knows of. At worst, such a watch also reports a write that another node had just acknowledged, as any watch in etcd may.</summary>
+    private bool NeedsConfirmation(NodeStatus status) =>
+        !status.IsLeaderless && (_host.Clock.NowMs >= _confirmedUntilMs || status.AppliedIndex < Math.Max(status.DurableIndex, status.CommitIndex));
 
     /// <summary>Formats an error as Go's gRPC library does. jetcd relies on this format to detect an invalid token and log in again.</summary>
     private static string ReasonOf(RpcException error) => $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
 
-    /// <summary>Assigns a watch its id, confirms it to the client, and starts sending its events.</summary>
-    /// <param name="stream">The source of the watch's events; null if the watch's start revision has been compacted. If this method throws, the caller must
-    /// dispose of the <see cref="WatchStream"/>.</param>
-    private async Task AddAsync(WatchCreateRequest request, WatchStream? stream)
+    /// <summary>Assigns a watch its id, confirms it to the client, and reads for the first time.</summary>
+    /// <param name="stream">The source of the watch's events; null if the watch's start revision has been compacted.</param>
+    private void Add(WatchBatch batch, WatchCreateRequest request, WatchStream? stream)
     {
-        await _sendLock.AcquireAsync(_end.Token);
-        try
+        if (request.WatchId != 0 && IsInUse(request.WatchId))
         {
-            if (request.WatchId != 0 && IsInUse(request.WatchId))
-            {
-                await responses.WriteAsync(Refusal("mvcc: duplicate watch ID provided on the WatchStream"), _end.Token);
-                stream?.Dispose();
-                return;
-            }
-
-            long id = request.WatchId != 0 ? request.WatchId : FreeId();
-            ResponseHeader header = request.StartRevision == 0 && stream is not null ? host.HeaderAt(stream.Revision) : host.Header();
-            _sentRevision = Math.Max(_sentRevision, header.Revision);
-            await responses.WriteAsync(new WatchResponse { Header = header, WatchId = id, Created = true }, _end.Token);
-            if (stream is null)
-            {
-                KeepId(id);
-                long watchable = host.StartedReplica.View!.WatchableRevision;
-                await responses.WriteAsync(new WatchResponse { Header = header, WatchId = id, Canceled = true, CompactRevision = watchable }, _end.Token);
-                return;
-            }
-
-            // When a watch starts at a past revision, etcd's clients expect all the past changes in one response.
-            stream.PieceBytes = MaxHistoryBytes;
-            stream.NeedsLeader = false;
-            stream.MemoryOwner = call.MemoryOwner;
-            stream.Turn = _turn;
-            EtcdWatcher watch = new(id, request, stream, header.Revision, _end.Token);
-            _watches.Add(id, watch);
-            _tasks.Add(FollowAsync(watch));
+            batch.Add(Refusal("mvcc: duplicate watch ID provided on the WatchStream"));
+            return;
         }
-        finally
+
+        long id = request.WatchId != 0 ? request.WatchId : FreeId();
+        ResponseHeader header = request.StartRevision == 0 && stream is not null ? _host.HeaderAt(stream.Revision) : _host.Header();
+        batch.Add(new WatchResponse { Header = header, WatchId = id, Created = true });
+        if (stream is null)
         {
-            _sendLock.Release();
+            KeepId(id);
+            batch.Add(new WatchResponse { Header = header, WatchId = id, Canceled = true, CompactRevision = _host.StartedReplica.View!.WatchableRevision });
+            return;
         }
+
+        EtcdWatcher watch = new(id, request, stream, header.Revision, _woken);
+        watch.Progress = request.ProgressNotify ? _service.Progress.Subscribe(watch) : null;
+        _watches.Add(id, watch);
+        Read(batch, watch, waitingWatches: 1);
     }
 
     private bool IsInUse(long id) => _watches.ContainsKey(id) || _compacted.Contains(id);
@@ -259,57 +287,162 @@ internal sealed class WatchSession(
         return _nextId++;
     }
 
-    private WatchResponse Refusal(string reason) =>
-        new() { Header = host.Header(), WatchId = NoWatch, Created = true, Canceled = true, CancelReason = reason };
+    private static WatchResponse Denial(EtcdWatcher watch, AccessDeniedException denied) =>
+        new() { WatchId = watch.Id, Canceled = true, CancelReason = ReasonOf(EtcdErrors.Of(denied)) };
 
-    private async Task FollowAsync(EtcdWatcher watch)
+    private WatchResponse Refusal(string reason) =>
+        new() { Header = _host.Header(), WatchId = NoWatch, Created = true, Canceled = true, CancelReason = reason };
+
+    /// <summary>Sends one batch for the watches that were woken.</summary>
+    private async Task ServeWokenAsync()
     {
         try
         {
-            List<WatchMessage> messages = watch.Unsent;
-            TimeSpan timeout = watch.Request.ProgressNotify ? TimeSpan.FromMilliseconds(settings.EtcdProgressMs) : LongTime;
-            while (watch.Stream.ResumeAt == 0)
+            // The stream may have ended, and a watch may have been woken just before it was closed.
+            if (!_end.IsCancellationRequested)
             {
-                messages.Clear();
-                await watch.Stream.ReadAsync(messages, timeout, watch.Ended);
-                long revision = watch.Stream.Revision;
-                if (messages.Count > 0)
-                {
-                    foreach ((WatchResponse response, long last) in watch.ToResponses(messages, isEncoded: call.IsGrpc))
-                    {
-                        // The watch's permit covers the response. If it waited for a second one here, two watches could wait for each other.
-                        await SendAsync(response with { Header = host.HeaderAt(last) }, watch);
-                    }
-                }
-                else if (watch.Stream.IsStalled)
-                {
-                    throw EtcdErrors.Stalled();
-                }
-                else if (watch.Request.ProgressNotify && watch.Stream.ResumeAt == 0 && revision >= watch.Request.StartRevision)
-                {
-                    await SendAsync(new WatchResponse { Header = host.HeaderAt(revision), WatchId = watch.Id }, watch);
-                }
+                await SendAsync(ReadWoken);
+                return;
             }
-
-            await EndAsync(watch.Id, new WatchResponse { WatchId = watch.Id, Canceled = true, CompactRevision = watch.Stream.ResumeAt });
-        }
-        catch (AccessDeniedException denied)
-        {
-            await EndAsync(watch.Id, new WatchResponse { WatchId = watch.Id, Canceled = true, CancelReason = ReasonOf(EtcdErrors.Of(denied)) });
-        }
-        catch (OperationCanceledException) when (watch.Ended.IsCancellationRequested)
-        {
-            // The client has ended the watch, or the whole stream.
         }
         catch (Exception failure)
         {
-            // End the stream, or the client would mistake the lack of events for a lack of changes.
+            Fail(failure);
+        }
+
+        while (_woken.Count > 0)
+        {
+            _woken.Take();
+        }
+    }
+
+    private void ReadWoken(WatchBatch batch)
+    {
+        // Count first: a watch that is woken again must not read before its messages have been sent.
+        int count = _woken.Count;
+        for (int i = 0; i < Math.Min(count, WatchesPerTurn) && !batch.IsFull; i++)
+        {
+            EtcdWatcher watch = _woken.Take();
+            watch.NoteDequeued();
+            watch.HasMissedWake = watch.IsCatchingUp;
+            if (!watch.IsCatchingUp && !watch.IsEnded)
+            {
+                Read(batch, watch, waitingWatches: count);
+            }
+        }
+    }
+
+    /// <summary>Adds a watch's new changes to a batch, or leaves the watch to <see cref="CatchUpAsync"/>.</summary>
+    private void Read(WatchBatch batch, EtcdWatcher watch, int waitingWatches)
+    {
+        try
+        {
+            watch.IsCatchingUp = !watch.Stream.TryReadNew(watch.Unsent = []);
+        }
+        catch (AccessDeniedException denied)
+        {
+            End(batch, Denial(watch, denied));
+            return;
+        }
+
+        if (watch.IsCatchingUp)
+        {
+            _catchingUp.Add(watch);
+        }
+        else
+        {
+            Respond(batch, watch, waitingWatches);
+        }
+    }
+
+    /// <summary>Reads for one watch without the lock, and sends the result.</summary>
+    private async Task CatchUpAsync()
+    {
+        EtcdWatcher watch = _catchingUp.Take();
+        try
+        {
+            WatchResponse? denial = null;
+            try
+            {
+                if (!watch.IsEnded && !_end.IsCancellationRequested)
+                {
+                    await watch.Stream.CatchUpAsync(watch.Unsent!, Timeout.InfiniteTimeSpan, _end.Token);
+                }
+            }
+            catch (AccessDeniedException denied)
+            {
+                denial = Denial(watch, denied);
+            }
+
+            if (!_end.IsCancellationRequested)
+            {
+                await SendAsync(batch => EndCatchUp(batch, watch, denial));
+            }
+        }
+        catch (Exception failure)
+        {
+            Fail(failure);
+        }
+    }
+
+    private void EndCatchUp(WatchBatch batch, EtcdWatcher watch, WatchResponse? denial)
+    {
+        watch.IsCatchingUp = false;
+        if (_ending.Remove(watch))
+        {
+            Close(watch);
+        }
+        else if (denial is not null)
+        {
+            End(batch, denial);
+        }
+        else
+        {
+            Respond(batch, watch, waitingWatches: 1);
+            if (watch.HasMissedWake)
+            {
+                watch.Wake();
+            }
+        }
+    }
+
+    /// <summary>Adds the result of a watch's last read to a batch.</summary>
+    /// <exception cref="RpcException">This node no longer gets the cluster's changes.</exception>
+    private void Respond(WatchBatch batch, EtcdWatcher watch, int waitingWatches)
+    {
+        if (watch.Unsent is [_, ..])
+        {
+            watch.AddEvents(batch, waitingWatches, isEncoded: _call.IsGrpc);
+            return;
+        }
+
+        watch.Unsent = null;
+        if (watch.Stream.ResumeAt > 0)
+        {
+            End(batch, new WatchResponse { WatchId = watch.Id, Canceled = true, CompactRevision = watch.Stream.ResumeAt });
+        }
+        else if (watch.Stream.IsStalled)
+        {
+            throw EtcdErrors.Stalled();
+        }
+        else if (watch.Progress is { IsDue: true } progress)
+        {
+            // A client's revision must not go back.
+            progress.IsDue = false;
+            if (watch.Stream.Revision >= Math.Max(watch.StartRevision, _notifiedRevision))
+            {
+                batch.Add(new WatchResponse { Header = _host.HeaderAt(watch.Stream.Revision), WatchId = watch.Id });
+            }
+        }
+    }
+
+    /// <summary>Ends the stream, or the client would mistake the lack of events for a lack of changes.</summary>
+    private void Fail(Exception failure)
+    {
+        if (!_end.IsCancellationRequested)
+        {
             _failure = ExceptionDispatchInfo.Capture(failure);
             _end.Cancel();
-        }
-        finally
-        {
-            watch.Dispose();
         }
     }
 
@@ -331,11 +464,11 @@ internal sealed class WatchSession(
         long? requested = null;
         for (bool isSent = false; !isSent; pause = pause < MaxProgressDelay ? pause * ProgressBackoff : pause)
         {
-            await Task.Delay(pause, host.Time, _end.Token);
+            await Task.Delay(pause, _host.Time, _end.Token);
 
             // The read is linearizable while there is a leader, because the client may know of writes that this node has not applied yet. Read only once,
             // because the watches of a busy node may never be at the newest revision.
-            requested ??= (await store.ReadAsync(call.Service, new ReadConstraints(IsStale: IsLeaderless))).View?.Revision;
+            requested ??= (await _store.ReadAsync(_call.Service, new ReadConstraints(IsStale: IsLeaderless))).View?.Revision;
             if (requested is not { } revision)
             {
                 continue;
@@ -344,13 +477,15 @@ internal sealed class WatchSession(
             await _sendLock.AcquireAsync(_end.Token);
             try
             {
+                _end.Token.ThrowIfCancellationRequested();
+
                 // Clients resume after the revision of a notification. A revision below a watch's start or last event would make them repeat events.
-                revision = _watches.Values.Aggregate(Math.Max(revision, _sentRevision), (highest, watch) => Math.Max(highest, watch.Request.StartRevision));
+                revision = _watches.Values.Aggregate(Math.Max(revision, _sentRevision), (highest, watch) => Math.Max(highest, watch.StartRevision));
                 isSent = _watches.Values.All(watch => watch.Stream.IsHandled(revision));
                 if (isSent)
                 {
                     _notifiedRevision = revision;
-                    await responses.WriteAsync(new WatchResponse { Header = host.HeaderAt(revision), WatchId = NoWatch }, _end.Token);
+                    await _responses.WriteAsync(new WatchResponse { Header = _host.HeaderAt(revision), WatchId = NoWatch }, _end.Token);
                 }
             }
             finally
@@ -360,44 +495,60 @@ internal sealed class WatchSession(
         }
     }
 
-    private async Task EndAsync(long id, WatchResponse last)
+    /// <summary>Ends the watch that a response names, if its id is in use.</summary>
+    /// <param name="last">The watch's last response, without a header.</param>
+    private void End(WatchBatch batch, WatchResponse last)
+    {
+        if (!_watches.Remove(last.WatchId, out EtcdWatcher? watch) && !_compacted.Remove(last.WatchId))
+        {
+            return;
+        }
+
+        if (watch is { IsCatchingUp: true })
+        {
+            watch.IsEnded = true;
+            _ending.Add(watch);
+        }
+        else if (watch is not null)
+        {
+            Close(watch);
+        }
+
+        if (last.CompactRevision != 0)
+        {
+            KeepId(last.WatchId);
+        }
+
+        batch.Add(last with { Header = _host.Header() });
+    }
+
+    private void Close(EtcdWatcher watch)
+    {
+        (watch.IsEnded, watch.Unsent) = (true, null);
+        watch.Stream.Dispose();
+        if (watch.Progress is { } progress)
+        {
+            _service.Progress.Unsubscribe(progress);
+        }
+    }
+
+    /// <summary>Fills a batch and sends it, both under the lock.</summary>
+    private async ValueTask SendAsync(Action<WatchBatch> fill)
     {
         await _sendLock.AcquireAsync(_end.Token);
         try
         {
-            if (_watches.Remove(id, out EtcdWatcher? watch) || _compacted.Remove(id))
-            {
-                watch?.End();
-                if (last.CompactRevision != 0)
-                {
-                    KeepId(id);
-                }
-
-                await responses.WriteAsync(last with { Header = host.Header() }, _end.Token);
-            }
+            _end.Token.ThrowIfCancellationRequested();
+            WatchBatch batch = new();
+            fill(batch);
+            _sentRevision = Math.Max(_sentRevision, batch.Revision);
+            await batch.SendAsync(_responses, _end.Token);
         }
-        finally
+        catch (Exception failure)
         {
-            _sendLock.Release();
-        }
-    }
-
-    /// <summary>Sends a response under the lock.</summary>
-    /// <param name="watch">The watch that the response belongs to. If the watch has ended, nothing is sent.</param>
-    private async Task SendAsync(WatchResponse response, EtcdWatcher? watch = null)
-    {
-        await _sendLock.AcquireAsync(watch?.Ended ?? _end.Token);
-        try
-        {
-            watch?.Ended.ThrowIfCancellationRequested();
-            if (watch is not null && response is { Events: null, EncodedEvents: null } && response.Header!.Revision < _notifiedRevision)
-            {
-                // A newer notification has overtaken this one, and a client's revision must not go back.
-                return;
-            }
-
-            _sentRevision = Math.Max(_sentRevision, response.Header!.Revision);
-            await responses.WriteAsync(response, _end.Token);
+            // The next holder of the lock must not continue after responses that were lost.
+            Fail(failure);
+            throw;
         }
         finally
         {

@@ -86,6 +86,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <summary>Pins the changes after <see cref="Seen"/>, so that compaction cannot drop them before the hub has delivered them.</summary>
     private KvReader? _unseen;
     private long _seen;
+    private long _revisionLead;
     private int _watches;
     private int _watchesWithPrevious;
     private bool _isFollowing;
@@ -108,6 +109,10 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <summary>About how many bytes of messages wait for slow watches.</summary>
     public long BacklogBytes => _backlog.Bytes;
 
+    /// <summary>The store's revision minus its applied log index. An ordinary log entry adds at most one revision, so only a revision bump can make the
+    /// revision grow faster than the log index.</summary>
+    public static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
+
     /// <summary>Adds a watch.</summary>
     /// <param name="query">The keys and filters of the watch.</param>
     /// <param name="view">The node's latest state.</param>
@@ -122,6 +127,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
                 (_isFollowing, _suspected, _stall) = (true, WatchStallReason.None, WatchStallReason.None);
                 _unseen = host.StartedReplica.OpenReader(ReaderKind.Node);
                 Volatile.Write(ref _seen, Math.Max(_seen, (_unseen?.View ?? view).Revision));
+                _revisionLead = RevisionLead(view);
                 _ = FollowAsync();
             }
 
@@ -231,6 +237,13 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
     private void Follow(KvReader reader)
     {
+        if (RevisionLead(reader.View) > _revisionLead && _seen + 1 < reader.View.WatchableRevision)
+        {
+            // A revision bump may have skipped the start revision of a watch.
+            _index.ForEach(group => group.Wake());
+        }
+
+        _revisionLead = RevisionLead(reader.View);
         if (_seen + 1 < reader.FirstChange)
         {
             // This node has loaded a snapshot, so the earlier history is gone. Restart the watch groups before advancing _seen. If _seen advanced first, a

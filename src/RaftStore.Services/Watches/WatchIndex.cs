@@ -25,11 +25,7 @@ internal sealed class WatchIndex
     }
 
     /// <summary>Adds a group with a new query.</summary>
-    public void Add(WatchGroup group)
-    {
-        (IntervalNode? before, IntervalNode? after) = Split(_root, group.Query);
-        _root = Join(Join(before, new IntervalNode(group)), after);
-    }
+    public void Add(WatchGroup group) => _root = Insert(_root, new IntervalNode(group));
 
     public void Remove(WatchGroup group)
     {
@@ -82,6 +78,19 @@ internal sealed class WatchIndex
         }
     }
 
+    /// <summary>Descends to the depth that the new node's priority gives it. Only the small subtree there is split.</summary>
+    private static IntervalNode Insert(IntervalNode? node, IntervalNode added)
+    {
+        if (node is null || added.Priority > node.Priority)
+        {
+            (IntervalNode? before, IntervalNode? after) = Split(node, added.Query);
+            return added.Adopt(before, after);
+        }
+
+        return WatchQuery.Compare(added.Query, node.Query) < 0
+            ? node.Extend(Insert(node.Left, added), node.Right, added) : node.Extend(node.Left, Insert(node.Right, added), added);
+    }
+
     /// <summary>Splits a tree into the groups that sort before a query and those that sort after it. The group that has exactly the given query is left out of
     /// both trees.</summary>
     private static (IntervalNode? Before, IntervalNode? After) Split(IntervalNode? node, WatchQuery query)
@@ -122,6 +131,13 @@ internal sealed class WatchIndex
         public IntervalNode Adopt(IntervalNode? left, IntervalNode? right)
         {
             (Left, Right, _furthest) = (left, right, Further(Further(Query, left), right));
+            return this;
+        }
+
+        /// <summary>Like <see cref="Adopt"/>, but cheaper, for children that have only gained one node.</summary>
+        public IntervalNode Extend(IntervalNode? left, IntervalNode? right, IntervalNode added)
+        {
+            (Left, Right, _furthest) = (left, right, Further(_furthest, added));
             return this;
         }
 

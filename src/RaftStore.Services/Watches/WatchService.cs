@@ -16,15 +16,24 @@ internal sealed partial class WatchService(
     private const int WatchBytes = 2 << 10;
 
     private readonly WatchHub _hub = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
+    private readonly SharedTimers _timers = new(host.Time);
     private readonly ILogger _log = loggers.CreateLogger("RaftStore.Http");
     private readonly LogThrottle _warnings = new(intervalMs: 10_000);
 
     /// <summary>The size of the changes that are buffered for slow watches, in bytes.</summary>
     public long BacklogBytes => _hub.BacklogBytes;
 
+    /// <summary>Schedules the progress notifications of etcd's API.</summary>
+    public ProgressNotifier Progress => LazyInitializer.EnsureInitialized(
+        ref field, () => new ProgressNotifier(host.Time, settings.EtcdProgressMs, () => (_hub.Seen, host.Replica?.View?.MiddleRevision ?? 0)));
+
+    /// <summary>Creates the owner for the watches of one request.</summary>
+    public WatchOwner NewOwner(in Caller caller) => new(host, _hub, fairness, _timers, caller);
+
     /// <summary>Begins a watch.</summary>
     /// <param name="after">The watch reports the changes after this revision. If null, the watch starts at the cluster's current revision.</param>
-    public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(ServiceCallContext call, WatchQuery query, long? after)
+    /// <param name="owner">The owner of the call's watches; null if this is the only one.</param>
+    public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(ServiceCallContext call, WatchQuery query, long? after, WatchOwner? owner = null)
     {
         ReadOutcome read = await store.ReadAsync(call, new ReadConstraints(IsStale: after is not null));
         if (read.View is not { } view || read.Problem is not null)
@@ -57,13 +66,14 @@ internal sealed partial class WatchService(
             return (null, new Problem(ProblemType.RateLimited, "This client has as many watches as --client-watch-limit allows. End one first."));
         }
 
-        if (host.Budget.Streams.TryAcquire(client, WatchBytes + query.Keys.Start.Length + query.Keys.End.GetValueOrDefault().Length) is not { } memory)
+        owner ??= NewOwner(call.Caller);
+        if (host.Budget.Streams.TryAcquire(owner.Client, WatchBytes + query.Keys.Start.Length + query.Keys.End.GetValueOrDefault().Length) is not { } memory)
         {
             permit.Dispose();
             return (null, Refuse(call.Caller));
         }
 
-        return (new WatchStream(host, _hub, query, after ?? view.Revision, view, call.Caller, permit) { Fairness = fairness, IdlePermit = memory }, null);
+        return (new WatchStream(owner, query, after ?? view.Revision, view, permit, memory), null);
     }
 
     /// <summary>Logs that a watch or a stream does not fit into <see cref="MemoryBudget.Streams"/>.</summary>

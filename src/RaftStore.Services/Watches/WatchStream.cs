@@ -5,32 +5,33 @@ using RaftStore.Node.Runtime;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Fairness;
-using AsyncExclusiveLock = DotNext.Threading.AsyncExclusiveLock;
 
 namespace RaftStore.Services.Watches;
 
+/// <summary>The reader of a <see cref="WatchStream"/> that does not wait for changes itself.</summary>
+internal interface IWatchListener
+{
+    /// <summary>Asks the reader to read again soon. Called on any thread and under locks, so it must neither block nor read.</summary>
+    void Wake();
+}
+
 /// <summary>A stream of changes for one watch, independent of the API that opened it. Returns each change to the watched keys once, in order. Only one caller
 /// may use the stream at a time, and the stream must be disposed of.</summary>
+/// <remarks>A caller either waits in <see cref="ReadAsync"/>, or sets a <see cref="Listener"/> and reads once, and again whenever it is woken. An idle stream
+/// with a listener has no task and no timer.</remarks>
 internal sealed class WatchStream : IDisposable
 {
-    /// <summary>How often a watch that starts at a future revision checks whether a revision bump has skipped that revision.</summary>
-    private const int FutureCheckIntervalMs = 1000;
-
     /// <summary>An idle watch keeps a list for at most this many messages. Otherwise one burst would leave every watch with a long, empty list.</summary>
     private const int MaxIdleCapacity = 16;
 
-    private readonly ReplicaHost _host;
-    private readonly WatchHub _hub;
     private readonly WatchGroup _group;
-    private readonly Caller _caller;
     private readonly IDisposable _watchPermit;
+    private readonly MemoryLimiter.Permit _idlePermit;
     private readonly LinkedListNode<WatchStream> _member;
-    private readonly ITimer _timer;
     private readonly int _stallsAtStart;
-    private readonly long _revisionLeadAtStart;
+    private long _revisionLead;
     private bool _isInFuture;
-    private bool _hasTurn;
-    private TaskCompletionSource _woken = NewSignal();
+    private TaskCompletionSource? _woken;
     private AuthView _rules;
     private long _handled;
     private long _quietUpTo;
@@ -39,51 +40,52 @@ internal sealed class WatchStream : IDisposable
     // The permit reserves memory for messages that the caller still holds or is about to receive.
     private MemoryLimiter.Permit? _permit;
 
-    /// <summary>Begins a watch.</summary>
+    /// <summary>Begins a watch. The stream releases both permits.</summary>
     /// <param name="after">The watch reports the changes after this revision.</param>
-    /// <param name="view">The node's latest state.</param>
-    /// <param name="caller">The caller, who must have permission to read the keys. The stream ends if the caller loses read permission.</param>
-    /// <param name="permit">The permit that counts this watch against the client's limit.</param>
-    public WatchStream(ReplicaHost host, WatchHub hub, WatchQuery query, long after, KvView view, Caller caller, IDisposable permit)
+    /// <param name="view">The node's latest state, in which the caller may read the keys.</param>
+    /// <param name="watchPermit">The permit that counts this watch against the client's limit.</param>
+    /// <param name="idlePermit">The permit for the memory of the watch itself.</param>
+    public WatchStream(WatchOwner owner, WatchQuery query, long after, KvView view, IDisposable watchPermit, MemoryLimiter.Permit idlePermit)
     {
-        _caller = caller;
-        _watchPermit = permit;
+        (Owner, _watchPermit, _idlePermit) = (owner, watchPermit, idlePermit);
         _rules = view.Table<AuthView>();
-        _host = host;
-        _hub = hub;
         _member = new LinkedListNode<WatchStream>(this);
-        _timer = host.Time.CreateTimer(Signal, this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        _group = hub.Join(query, view, (caller.IsAuthenticated ? caller.Name : (object?)caller.From) ?? hub);
-        _stallsAtStart = hub.Stalls;
-        _revisionLeadAtStart = RevisionLead(view);
+        _group = owner.Hub.Join(query, view, owner.Client);
+        _stallsAtStart = owner.Hub.Stalls;
+        _revisionLead = WatchHub.RevisionLead(view);
         _isInFuture = after > view.Revision;
         ReadsHistory = after < view.Revision;
         Revision = after;
         _handled = after;
     }
 
-    /// <summary>The fair queuing service that schedules this watch's reads from history.</summary>
-    public required FairQueuing Fairness { private get; init; }
+    /// <summary>When a watch must read again.</summary>
+    private enum NextRead
+    {
+        /// <summary>When its group wakes it.</summary>
+        OnChange,
 
-    /// <summary>The permit for the memory of the watch itself. It is released with the stream.</summary>
-    public required MemoryLimiter.Permit IdlePermit { private get; init; }
+        /// <summary>At once, because there is more to read.</summary>
+        Now,
+
+        /// <summary>After <see cref="WatchHub.RetryMs"/>, because the node has no state to read from.</summary>
+        AfterPause,
+    }
+
+    /// <summary>The request that the watch belongs to.</summary>
+    public WatchOwner Owner { get; }
+
+    /// <summary>Is woken when there may be something to read. Set it before the first read.</summary>
+    public IWatchListener? Listener { get; set; }
 
     /// <summary>The watch's key range and filters.</summary>
     public WatchQuery Query => _group.Query;
 
-    /// <summary>Everything up to this revision has been returned by <see cref="ReadAsync"/>.</summary>
+    /// <summary>Everything up to this revision has been read.</summary>
     public long Revision { get; private set; }
 
-    /// <summary>The memory limit for one read from history, in bytes. A read may exceed the limit if a single revision is larger than the limit.</summary>
-    public long PieceBytes { get; set; } = WatchHistory.PieceBytes;
-
-    /// <summary>Watches with the same <c>MemoryOwner</c> count as one consumer of the memory budget. If <c>MemoryOwner</c> is null, the memory budget treats
-    /// this watch as a separate consumer.</summary>
-    public object? MemoryOwner { get; set; }
-
-    /// <summary>A lock shared by the watches that write to one response; null if this watch has the response to itself. Only the watch that holds it asks
-    /// for a large permit. The others could not send their messages anyway, so they leave them in the backlog.</summary>
-    public AsyncExclusiveLock? Turn { get; set; }
+    /// <summary>The memory that is reserved for the messages of the last read, in bytes.</summary>
+    public long PermitBytes => _permit?.Bytes ?? 0;
 
     /// <summary>True if the last messages came from history, and count against <see cref="MemoryBudget.Watches"/>. New changes count against
     /// <see cref="MemoryBudget.Responses"/> instead, so that they never wait behind watches that catch up.</summary>
@@ -93,65 +95,107 @@ internal sealed class WatchStream : IDisposable
     /// changes were compacted or too large for the memory budget.</summary>
     public long ResumeAt { get; private set; }
 
-    /// <summary>Whether the watch counts as stalled when the node has no leader. If false, the watch keeps waiting for changes even without a leader, as etcd's
-    /// watches do.</summary>
-    public bool NeedsLeader { get; set; } = true;
-
     /// <summary>True if this node no longer gets the cluster's changes. The caller must end the stream, so that its client moves to another node.</summary>
     /// <remarks>If the node is already stalled when a watch is opened, the watch reports the stall only after the hub's next periodic check. Reporting the
     /// stall at once would make a client with only one endpoint reconnect in a busy loop.</remarks>
-    public bool IsStalled => _hub.Stalls != _stallsAtStart
-        && (_hub.Stall == WatchStallReason.Behind || (_hub.Stall == WatchStallReason.NoLeader && NeedsLeader));
+    public bool IsStalled => Hub.Stalls != _stallsAtStart
+        && (Hub.Stall == WatchStallReason.Behind || (Hub.Stall == WatchStallReason.NoLeader && Owner.NeedsLeader));
 
-    private MemoryLimiter Memory => ReadsHistory ? _host.Budget.Watches : _host.Budget.Responses;
+    private ReplicaHost Host => Owner.Host;
+
+    private WatchHub Hub => Owner.Hub;
+
+    private MemoryLimiter Memory => ReadsHistory ? Host.Budget.Watches : Host.Budget.Responses;
 
     /// <summary>Waits for changes. The messages count against the memory budget until the next call, so the caller must have dropped them by then.</summary>
-    /// <param name="into">Receives the messages. No messages are added if the wait times out, or if the watch has ended (<see cref="ResumeAt"/>,
-    /// <see cref="IsStalled"/>).</param>
-    /// <param name="timeout">How long to wait.</param>
+    /// <param name="into">An empty list that receives the messages. No messages are added if the wait times out, or if the watch has ended
+    /// (<see cref="ResumeAt"/>, <see cref="IsStalled"/>).</param>
+    /// <param name="timeout">How long to wait. The wait may end a sixteenth earlier; see <see cref="SharedTimers"/>.</param>
     /// <exception cref="AccessDeniedException">The caller has lost permission to read the watched keys.</exception>
     public async ValueTask ReadAsync(List<WatchMessage> into, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        long waitsUntilMs = _host.Clock.NowMs + (long)timeout.TotalMilliseconds;
-        Volatile.Write(ref _handled, Revision);
-        ReleasePermit();
+        long waitsUntilMs = Host.Clock.NowMs + (long)timeout.TotalMilliseconds;
+        CancellationToken timedOut = Owner.Timers.After(timeout);
+        ReleaseMessages();
         if (into is { Count: 0, Capacity: > MaxIdleCapacity })
         {
             into.Capacity = 0;
         }
 
-        await YieldIfBehind();
-        while (!TryRead(into, out int retryMs, out long neededBytes))
+        while (true)
         {
-            ReleasePermit();
-            Volatile.Write(ref _handled, Revision);
+            // Create the signal before reading, so that no change after the read is missed.
+            TaskCompletionSource woken = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            Interlocked.Exchange(ref _woken, woken);
+            await CatchUpAsync(into, TimeSpan.FromMilliseconds(Math.Max(0, waitsUntilMs - Host.Clock.NowMs)), cancellationToken);
+            if (into.Count > 0 || ResumeAt > 0)
+            {
+                return;
+            }
+
             if (Volatile.Read(ref _isCancelled) || cancellationToken.IsCancellationRequested)
             {
                 throw new OperationCanceledException(cancellationToken);
             }
 
-            long leftMs = waitsUntilMs - _host.Clock.NowMs;
-            if (leftMs <= 0 || IsStalled)
+            if (timedOut.IsCancellationRequested || IsStalled)
             {
                 return;
             }
 
-            if (neededBytes > 0)
-            {
-                await ReserveAsync(neededBytes, TimeSpan.FromMilliseconds(leftMs), cancellationToken);
-            }
-            else if (retryMs > 0)
-            {
-                _timer.Change(TimeSpan.FromMilliseconds(Math.Min(leftMs, retryMs)), Timeout.InfiniteTimeSpan);
-                using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Signal, this);
-                await Volatile.Read(ref _woken).Task;
-
-                // Create a new wake-up signal before reading again, so that no event after the read is missed.
-                Interlocked.Exchange(ref _woken, NewSignal());
-            }
-
-            await YieldIfBehind();
+            using CancellationTokenRegistration timingOut = timedOut.UnsafeRegister(Signal, this);
+            using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Signal, this);
+            await woken.Task;
         }
+    }
+
+    /// <summary>Reads the new changes, if there are any, without waiting. If it adds messages, call <see cref="ReleaseMessages"/> before the next
+    /// read.</summary>
+    /// <param name="into">An empty list that receives the messages.</param>
+    /// <returns>False if the caller must use <see cref="CatchUpAsync"/>, because the watch has to read history or wait for memory.</returns>
+    /// <exception cref="AccessDeniedException">The caller has lost permission to read the watched keys.</exception>
+    public bool TryReadNew(List<WatchMessage> into)
+    {
+        if (ReadsHistory)
+        {
+            return false;
+        }
+
+        NextRead next = Read(into, mayReadHistory: false, out long neededBytes);
+        if (ReadsHistory || neededBytes > 0)
+        {
+            return false;
+        }
+
+        EndRead(into, next);
+        return true;
+    }
+
+    /// <summary>Reads the next messages, if there are any. Waits for a time slice and for memory, but not for changes. If it adds messages, call
+    /// <see cref="ReleaseMessages"/> before the next read.</summary>
+    /// <param name="into">An empty list that receives the messages.</param>
+    /// <param name="timeout">How long to wait for memory.</param>
+    /// <exception cref="AccessDeniedException">The caller has lost permission to read the watched keys.</exception>
+    public async ValueTask CatchUpAsync(List<WatchMessage> into, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        await YieldIfBehind();
+        NextRead next = Read(into, mayReadHistory: true, out long neededBytes);
+        if (neededBytes > 0 && ResumeAt == 0)
+        {
+            ReleaseMessages();
+            _permit = await Memory.AcquireAsync(Owner.MemoryOwner ?? Owner, neededBytes, timeout, cancellationToken);
+            await YieldIfBehind();
+            next = Read(into, mayReadHistory: true, out neededBytes);
+        }
+
+        EndRead(into, neededBytes > 0 ? NextRead.Now : next);
+    }
+
+    /// <summary>Reports that the caller has handled and dropped the messages of the last read.</summary>
+    public void ReleaseMessages()
+    {
+        Volatile.Write(ref _handled, Revision);
+        ReleasePermit();
     }
 
     /// <summary>Called by the watch's group when there is something to read.</summary>
@@ -169,44 +213,56 @@ internal sealed class WatchStream : IDisposable
         Signal(this);
     }
 
-    /// <summary>True if the caller has handled every change up to this revision. Messages from <see cref="ReadAsync"/> count as handled once the caller starts
-    /// its next read. Thread-safe.</summary>
+    /// <summary>True if the caller has handled every change up to this revision; see <see cref="ReleaseMessages"/>. Thread-safe.</summary>
     public bool IsHandled(long upTo)
     {
         long handled = Volatile.Read(ref _handled);
-        return handled >= upTo || (_hub.Seen >= upTo && _group.HasNone(handled, upTo));
+        return handled >= upTo || (Hub.Seen >= upTo && _group.HasNone(handled, upTo));
     }
 
     /// <inheritdoc/>
     public void Dispose()
     {
-        _hub.Leave(_group, _member);
+        Hub.Leave(_group, _member);
         ReleasePermit();
-        _timer.Dispose();
         _watchPermit.Dispose();
-        IdlePermit.Dispose();
+        _idlePermit.Dispose();
     }
 
-    /// <summary>The store's revision minus its applied log index. An ordinary log entry adds at most one revision, so only a revision bump can make the
-    /// revision grow faster than the log index.</summary>
-    private static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
+    private static void Signal(object? state)
+    {
+        WatchStream watch = (WatchStream)state!;
+        watch.Listener?.Wake();
+        Volatile.Read(ref watch._woken)?.TrySetResult();
+    }
 
-    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private ScanTimeSlice YieldIfBehind() => ReadsHistory ? Owner.Fairness.NextTimeSlice(Owner.Caller) : default;
 
-    private static void Signal(object? watch) => Volatile.Read(ref ((WatchStream)watch!)._woken).TrySetResult();
+    /// <summary>Makes sure that the reader is woken for its next read.</summary>
+    private void EndRead(List<WatchMessage> read, NextRead next)
+    {
+        if (read.Count == 0)
+        {
+            ReleaseMessages();
+        }
 
-    private ScanTimeSlice YieldIfBehind() => ReadsHistory ? Fairness.NextTimeSlice(_caller) : default;
+        if (next == NextRead.Now)
+        {
+            Signal(this);
+        }
+        else if (next == NextRead.AfterPause)
+        {
+            Owner.Timers.After(TimeSpan.FromMilliseconds(WatchHub.RetryMs)).UnsafeRegister(Signal, this);
+        }
+    }
 
     /// <summary>Reads the available messages without waiting.</summary>
-    /// <param name="retryMs">The longest wait before the next read, if there are no messages.</param>
-    /// <param name="neededBytes">How many bytes of the memory budget the caller must reserve before the watch can read; 0 for none.</param>
-    /// <returns>False if there is nothing new.</returns>
-    private bool TryRead(List<WatchMessage> into, out int retryMs, out long neededBytes)
+    /// <param name="neededBytes">If not 0, nothing was read, because the watch first needs a permit of this size.</param>
+    private NextRead Read(List<WatchMessage> into, bool mayReadHistory, out long neededBytes)
     {
-        // Read the hub's revision before reading the group's messages. A message that is published in the meantime is not missed: either TryRead returns the
-        // message, or the message wakes this watch.
-        retryMs = _isInFuture ? FutureCheckIntervalMs : int.MaxValue;
-        long seen = _hub.Seen;
+        // Read the hub's revision before reading the group's messages. A message that is published in the meantime is not missed: either the group returns
+        // the message, or the message wakes this watch.
+        long seen = Hub.Seen;
         bool isInGroup = _group.TryRead(_member, into, ReadsHistory ? null : _permit?.Bytes, out bool hasAll, out neededBytes);
         if (ReadsHistory == isInGroup)
         {
@@ -217,60 +273,68 @@ internal sealed class WatchStream : IDisposable
 
         if (neededBytes > 0 && _permit is null && (TryReserveSmall(neededBytes) || TryReserve(neededBytes)))
         {
-            return TryRead(into, out retryMs, out neededBytes);
+            return Read(into, mayReadHistory, out neededBytes);
         }
 
-        if (_isInFuture && _host.StartedReplica.View is { } latest && latest.Revision >= Revision)
+        if (_isInFuture && Host.StartedReplica.View is { } latest && IsSkipped(latest))
         {
-            _isInFuture = false;
-            if (RevisionLead(latest) > _revisionLeadAtStart && Revision < latest.WatchableRevision - 1)
-            {
-                // The store's revision was raised past the watch's start revision. The client's start revision comes from another store, whose data is being
-                // imported into this cluster.
-                into.Clear();
-                ResumeAt = latest.WatchableRevision;
-                return true;
-            }
+            into.Clear();
+            (ResumeAt, neededBytes) = (latest.WatchableRevision, 0);
+            return NextRead.OnChange;
         }
 
-        if (isInGroup)
+        if (!isInGroup)
         {
-            CheckPermissions(_host.StartedReplica.View);
-            Revision = Math.Max(Revision, Math.Max(hasAll ? seen : 0, into.Count > 0 ? into[^1].Revision : 0));
-            return into.Count > 0;
+            return mayReadHistory ? ReadHistory(into, out neededBytes) : NextRead.Now;
         }
 
+        CheckPermissions(Host.StartedReplica.View);
+        Revision = Math.Max(Revision, Math.Max(hasAll ? seen : 0, into.Count > 0 ? into[^1].Revision : 0));
+        return hasAll ? NextRead.OnChange : NextRead.Now;
+    }
+
+    /// <summary>True if the store's revision was raised past the watch's start revision. That revision comes from another store, whose data is being imported
+    /// into this cluster.</summary>
+    private bool IsSkipped(KvView latest)
+    {
+        long leadBefore = _revisionLead;
+        (_revisionLead, _isInFuture) = (WatchHub.RevisionLead(latest), latest.Revision < Revision);
+        return _revisionLead > leadBefore && Revision < latest.WatchableRevision - 1;
+    }
+
+    private NextRead ReadHistory(List<WatchMessage> into, out long neededBytes)
+    {
         // Skip ahead over revisions with no changes for this watch. Without this skip, the watch could fail on a compacted revision that has no changes for it.
-        Revision = Math.Max(Revision, Volatile.Read(ref _quietUpTo));
-        Replica replica = _host.StartedReplica;
+        (Revision, neededBytes) = (Math.Max(Revision, Volatile.Read(ref _quietUpTo)), 0);
+        Replica replica = Host.StartedReplica;
         using KvReader? reader = replica.OpenReader();
         if (reader?.View is not { } view || replica.Status.Divergence is not null || Revision > view.Revision)
         {
-            retryMs = WatchHub.RetryMs;
-            return false;
+            return NextRead.AfterPause;
         }
 
         if (Revision < view.FirstChange - 1)
         {
             ResumeAt = view.WatchableRevision;
-            return true;
+            return NextRead.OnChange;
         }
 
         CheckPermissions(view);
         long before = Revision;
-        bool hasRead = TryReadHistory(reader, into, out neededBytes);
-        retryMs = Revision > before || Revision == view.Revision ? 0 : WatchHub.RetryMs;
-        return hasRead;
+        neededBytes = ReadPiece(reader, into);
+        return Revision > before || Revision == view.Revision ? NextRead.Now : NextRead.AfterPause;
     }
 
-    private bool TryReadHistory(KvReader reader, List<WatchMessage> into, out long neededBytes)
+    /// <returns>0, or the size of the permit that the watch needs first.</returns>
+    private long ReadPiece(KvReader reader, List<WatchMessage> into)
     {
         // Settle for a smaller piece, because other clients may hold most of the memory, and never read.
-        for (neededBytes = Math.Min(PieceBytes, Memory.CapacityBytes / 4); !TryReserve(neededBytes); neededBytes /= 2)
+        long neededBytes = Math.Min(Owner.PieceBytes, Memory.CapacityBytes / 4);
+        for (; !TryReserve(neededBytes); neededBytes /= 2)
         {
             if (neededBytes <= MemoryBudget.FreeBytes)
             {
-                return false;
+                return neededBytes;
             }
         }
 
@@ -287,46 +351,19 @@ internal sealed class WatchStream : IDisposable
 
         _permit.ShrinkTo(into.Sum(message => message.MemoryBytes));
         ResumeAt = neededBytes > Memory.MaxPermitBytes ? Math.Max(Revision + 2, reader.View.WatchableRevision) : 0;
-        return into.Count > 0 || ResumeAt > 0;
+        return neededBytes;
     }
 
     /// <summary>Small changes use their client's share of <see cref="MemoryBudget.Streams"/>, so that they do not wait behind long responses.</summary>
-    private bool TryReserveSmall(long bytes) =>
-        bytes <= MemoryBudget.FreeBytes && (_permit = _host.Budget.Streams.TryAcquire(IdlePermit.Owner, bytes)) is not null;
+    private bool TryReserveSmall(long bytes) => bytes <= MemoryBudget.FreeBytes && (_permit = Host.Budget.Streams.TryAcquire(Owner.Client, bytes)) is not null;
 
     [MemberNotNullWhen(true, nameof(_permit))]
-    private bool TryReserve(long bytes)
-    {
-        _hasTurn = _hasTurn || Turn is null || Turn.TryAcquire();
-        _permit ??= _hasTurn ? Memory.TryAcquire(MemoryOwner ?? this, bytes) : null;
-        return _permit is not null;
-    }
-
-    private async Task ReserveAsync(long bytes, TimeSpan timeout, CancellationToken cancellationToken)
-    {
-        using CancellationTokenSource timer = new(timeout, _host.Time);
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timer.Token);
-        try
-        {
-            await (Turn?.AcquireAsync(end.Token) ?? default);
-            _hasTurn = true;
-            _permit = await Memory.AcquireAsync(MemoryOwner ?? this, bytes, Timeout.InfiniteTimeSpan, end.Token);
-        }
-        catch (OperationCanceledException)
-        {
-            // The caller tells a timeout from a cancellation.
-        }
-    }
+    private bool TryReserve(long bytes) => (_permit ??= Memory.TryAcquire(Owner.MemoryOwner ?? Owner, bytes)) is not null;
 
     private void ReleasePermit()
     {
         _permit?.Dispose();
-        if (_hasTurn)
-        {
-            Turn?.Release();
-        }
-
-        (_permit, _hasTurn) = (null, false);
+        _permit = null;
     }
 
     /// <summary>Checks the caller's permissions again if the rules have changed.</summary>
@@ -334,7 +371,7 @@ internal sealed class WatchStream : IDisposable
     /// watch is about to return.</param>
     private void CheckPermissions(KvView? view)
     {
-        if (_caller.HasExpired(_host.Time))
+        if (Owner.Caller.HasExpired(Host.Time))
         {
             throw new AccessDeniedException(isAuthenticated: false);
         }
@@ -344,7 +381,7 @@ internal sealed class WatchStream : IDisposable
             return;
         }
 
-        AccountPermissions granted = _caller.PermissionsBy(rules, _host.Time);
+        AccountPermissions granted = Owner.Caller.PermissionsBy(rules, Host.Time);
         if (!granted.MayRead(Query.Keys))
         {
             throw new AccessDeniedException(granted.IsAuthenticated);

@@ -35,9 +35,9 @@ internal static class HostInvariants
         long watches = 0;
 
         // A session that is ending still lists the watches that have already released their memory.
-        foreach (EtcdWatcher watch in host.Sessions.SelectMany(session => session.Watches).Where(watch => !watch.Ended.IsCancellationRequested))
+        foreach (EtcdWatcher watch in host.Sessions.SelectMany(session => session.Watches).Where(watch => !watch.IsEnded))
         {
-            unsent.UnionWith(watch.Unsent.SelectMany(message => message.Changes));
+            unsent.UnionWith(watch.Unsent?.SelectMany(message => message.Changes) ?? []);
             watches++;
         }
 

@@ -22,6 +22,7 @@ internal sealed class WatchConnection(ClientContext context, SimulatedHost? host
 
     private readonly Queue<WatchRequest> _requests = new();
     private readonly Queue<(WatchResponse Response, long Bytes)> _responses = new();
+    private readonly List<(WatchResponse Response, long Bytes)> _unflushed = [];
     private TaskCompletionSource? _changed;
     private Action? _cancel;
     private long _writtenBytes;
@@ -87,7 +88,7 @@ internal sealed class WatchConnection(ClientContext context, SimulatedHost? host
     public async ValueTask<(bool, Problem?)> ServeAsync(SimulatedHost server, ServiceCallContext call)
     {
         using CancellationTokenSource closed = new();
-        await using WatchSession session = new(server, server.Store, server.Watches, server.Settings, new WatchCall(call, this, isGrpc, closed.Token), this);
+        await using WatchSession session = new(server, server.Store, server.Watches, new WatchCall(call, this, isGrpc, closed.Token), this);
         server.Sessions.Add(session);
         Client = ClientId.Of(call.Caller);
         _cancel = closed.Cancel;
@@ -125,8 +126,15 @@ internal sealed class WatchConnection(ClientContext context, SimulatedHost? host
     {
         long bytes = EventBytes + (message.EncodedEvents?.Sum(encoded => encoded.Length)
             ?? message.Events?.Sum(change => EventBytes + change.Kv!.Value.Length + (change.PrevKv?.Value.Length ?? 0)) ?? 0);
-        _responses.Enqueue((message, bytes));
+        _unflushed.Add((message, bytes));
         _writtenBytes += bytes;
+        if (WriteOptions?.Flags == WriteFlags.BufferHint)
+        {
+            return;
+        }
+
+        _unflushed.ForEach(_responses.Enqueue);
+        _unflushed.Clear();
         Notify();
         context.World.Coverage.Hit("server waited for a client that did not read", _writtenBytes - SentBytes > WindowBytes ? 1 : 0);
         await WaitAsync(() => _writtenBytes - SentBytes <= WindowBytes, cancellationToken);

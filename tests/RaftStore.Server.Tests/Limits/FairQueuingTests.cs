@@ -81,6 +81,34 @@ public sealed class FairQueuingTests
     }
 
     [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Watch_WaitsForHistory_HoldsUpNoOtherWatchAndCanBeCancelled(bool keepsStream)
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        MemoryLimiter memory = server.Service<MemoryBudget>().Streams;
+        long revision = await etcd.PutAsync("x", "old");
+        Action release = TakeAll(server, "scans");
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
+        foreach (long start in (long[])[revision, 0])
+        {
+            await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = "x"u8.ToArray(), StartRevision = start } });
+            Assert.True((await EtcdCaller.NextAsync(stream)).Created);
+        }
+
+        long bothBytes = memory.UsedBytes;
+        await etcd.PutAsync("x", "new");
+        Assert.True(await EtcdCaller.NextAsync(stream) is { WatchId: 1, Events.Count: 1 });
+        await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new() { WatchId = 0 } });
+        Assert.True((await EtcdCaller.NextAsync(stream)).Canceled);
+        (keepsStream ? null : stream)?.Dispose();
+        release();
+
+        await TestServer.UntilAsync(() => Task.FromResult(keepsStream ? memory.UsedBytes < bothBytes : memory.UsedBytes == 0), "the memory is released");
+    }
+
+    [Theory]
     [InlineData("/v1/txn")]
     [InlineData("/v3/kv/txn")]
     public async Task LongBodies_WaitToBeParsed_CountAgainstTheMemoryForRequests(string path)

@@ -18,6 +18,28 @@ public sealed class CompactionTests
     [Trait("Category", "Extended")]
     public Task Watches_TenOfLongValues_GetEveryChangeWithItsPrevious() => PutAndCompactAsync(watches: 10, valueBytes: 1 << 20);
 
+    [Fact]
+    public async Task IdleWatch_OtherKeysChange_LearnsARevisionToResumeFromAfterACompaction()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
+        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes("k"), ProgressNotify = true } });
+        Assert.True((await NextAsync(stream)).Created);
+        await etcd.PutAsync("other", "1");
+        long revision = await etcd.PutAsync("other", "2");
+        await etcd.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = revision, Physical = true });
+
+        await Eventually.HoldsAsync("the watch is notified", async () => (await NextAsync(stream)).Header!.Revision == revision);
+
+        await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new() });
+        await Eventually.HoldsAsync("the watch has ended", async () => (await NextAsync(stream)).Canceled);
+        await etcd.PutAsync("k", "v");
+        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes("k"), StartRevision = revision + 1 } });
+        Assert.True((await NextAsync(stream)).Created);
+        Assert.Equal(revision + 1, Assert.Single((await NextAsync(stream)).Events!).Kv!.ModRevision);
+    }
+
     private static async Task PutAndCompactAsync(int watches, int valueBytes)
     {
         const int Puts = 6;

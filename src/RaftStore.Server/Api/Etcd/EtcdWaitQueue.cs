@@ -200,7 +200,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     {
         (WatchStream? stream, Problem? problem) = await watches.WatchAsync(call.Service, query, afterRevision);
         using WatchStream? changes = problem is null || problem.Type == ProblemType.Compacted ? stream : throw EtcdErrors.Of(problem);
-        changes?.MemoryOwner = call.MemoryOwner;
+        changes?.Owner.MemoryOwner = call.MemoryOwner;
         for (List<WatchMessage> messages = []; changes is { ResumeAt: 0 }; messages.Clear())
         {
             if (changes.IsStalled)

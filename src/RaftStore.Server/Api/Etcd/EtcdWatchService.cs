@@ -5,14 +5,14 @@ using RaftStore.Services.Watches;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Watch</c>.</summary>
-internal sealed class EtcdWatchService(NodeService node, KvService store, WatchService watches, ServerSettings settings)
+internal sealed class EtcdWatchService(NodeService node, KvService store, WatchService watches)
 {
     /// <summary>Serves a stream of watches until the client ends it.</summary>
     public async Task WatchAsync(EtcdCall call, IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<WatchResponse> responses)
     {
         // Only a gRPC call has the Http property.
         WatchCall watchCall = new(call.Service, call.MemoryOwner ?? new object(), IsGrpc: call.Http is not null, call.Cancelled);
-        await using WatchSession session = new(node.Host, store, watches, settings, watchCall, responses);
+        await using WatchSession session = new(node.Host, store, watches, watchCall, responses);
         await session.RunAsync(requests);
     }
 }

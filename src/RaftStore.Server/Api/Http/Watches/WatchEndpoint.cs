@@ -41,7 +41,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
         try
         {
             using CancellationTokenRegistration leaving = context.RequestAborted.UnsafeRegister(static left => ((WatchStream)left!).Cancel(), stream);
-            stream.MemoryOwner = ResponseMemoryLimiter.OwnerOf(context);
+            stream.Owner.MemoryOwner = ResponseMemoryLimiter.OwnerOf(context);
             common.Apply(context.Response);
             context.Response.BeginStream("text/event-stream");
             context.Response.Headers.CacheControl = "no-store";
