@@ -6,6 +6,7 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Daemon.CommandLine;
 using RaftStore.Daemon.Recovery;
 using RaftStore.Server;
+using RaftStore.Server.Connections;
 using RaftStore.Services.Status;
 using RaftStore.Storage.Files;
 
@@ -49,6 +50,11 @@ internal static partial class Program
             else if (SettingSources.Load(args, Environment.GetEnvironmentVariables(), configurationFile, Console.Out) is { } settings)
             {
                 _logsJson = settings.LogsJson;
+                if (settings.Tls is not null)
+                {
+                    OpenSslDefaults.Apply();
+                }
+
                 using ILoggerFactory loggers = ConsoleLog.Create(configurationFile, _logsJson);
                 using IDisposable? tracing = OtlpTracing.Start(settings, Environment.GetEnvironmentVariable, loggers);
                 await RunAsync(settings, loggers);

@@ -16,8 +16,8 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
     private int _reads;
     private int _noted;
 
-    /// <summary>True during the TLS handshake. The TLS handshake is slow, so all of its reads run on the thread pool.</summary>
-    public bool IsInHandshake { get; set; }
+    /// <summary>The TLS handshake while it lasts. A handshake is slow, so each of its reads waits for a turn on the thread pool.</summary>
+    public HandshakeQueue.Handshake? Handshake { get; set; }
 
     /// <inheritdoc/>
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
@@ -25,7 +25,12 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
         clients.Note(ref _noted);
         ValueTask<ReadResult> reading = input.ReadAsync(cancellationToken);
         reading = meter is null ? reading : ReadAndCountAsync(reading, meter);
-        bool mustLeave = IsInHandshake || ++_reads % ReadsAtOnce == 0 || (reading.IsCompleted && NodeRuntime.IsEventLoopThread);
+        if (Handshake is { } handshake)
+        {
+            return ReadInTurnAsync(reading, handshake);
+        }
+
+        bool mustLeave = ++_reads % ReadsAtOnce == 0 || (reading.IsCompleted && NodeRuntime.IsEventLoopThread);
         return mustLeave ? ReadElsewhereAsync(reading) : reading;
     }
 
@@ -64,6 +69,13 @@ internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? mete
     {
         ReadResult result = await reading;
         meter.Received(result.Buffer);
+        return result;
+    }
+
+    private static async ValueTask<ReadResult> ReadInTurnAsync(ValueTask<ReadResult> reading, HandshakeQueue.Handshake handshake)
+    {
+        ReadResult result = await reading;
+        await handshake;
         return result;
     }
 

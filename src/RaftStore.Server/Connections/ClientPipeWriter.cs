@@ -14,12 +14,16 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
     /// <summary>The most memory that a waiting connection holds: Kestrel's 64 KiB buffer, 64 KiB for the next write, and other overhead.</summary>
     public const int BufferBytes = 160 << 10;
 
+    /// <summary>Bytes are not held back beyond this: three TLS records, which fit into one 64 KiB packet of TCP segmentation offload.</summary>
+    public const int BatchBytes = 48 << 10;
+
     private readonly ConnectionContext _connection;
     private readonly IDuplexPipe _transport;
     private readonly MemoryLimiter _buffers;
     private readonly ClientByteCounter? _meter;
     private ClientId _client;
     private long _unsent;
+    private long _expected;
 
     private ClientPipeWriter(ConnectionContext connection, ClientId client, MemoryLimiter buffers, ClientByteCounter? meter, ActiveClientCounter recent)
     {
@@ -82,9 +86,17 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
         return permit is not null;
     }
 
+    /// <summary>Announces that at least this many bytes will be written and flushed without a pause. Until then, flushes are combined.</summary>
+    public void Expect(long bytes) => _expected = bytes;
+
     /// <inheritdoc/>
     public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
+        if (_expected > 0 && _unsent < BatchBytes)
+        {
+            return default;
+        }
+
         _meter?.Sent(_unsent);
         SentBytes += _unsent;
         _unsent = 0;
@@ -102,6 +114,7 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
     public override void Advance(int bytes)
     {
         _unsent += bytes;
+        _expected -= bytes;
         _transport.Output.Advance(bytes);
     }
 

@@ -9,6 +9,10 @@ namespace RaftStore.Server.Connections;
 /// the start of the connection. If only the average rate were enforced, a client could read two megabytes quickly and then stall for half an hour.</summary>
 internal static class ClientSocketOptions
 {
+    /// <summary>How many connections may wait to be accepted; Linux lowers this to <c>net.core.somaxconn</c>. Beyond Kestrel's default of 512, the clients that
+    /// return after a restart would lose their first packet, and wait a second or more to resend it.</summary>
+    public const int Backlog = ushort.MaxValue;
+
     /// <summary>How long a client may stop reading while data is pending. The server can tell that a client is reading only when the client's TCP receive
     /// window reopens. In a test with a client that read 10 kB/s over loopback, the receive window reopened every 13.2 s. Over a real network, the receive
     /// window reopens more often, because packets are smaller.</summary>

@@ -20,6 +20,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     private const int IdleMs = 1000;
 
     private readonly LogThrottle _refusals = new(intervalMs: 1000);
+    private readonly HandshakeQueue _handshakes = new(Environment.ProcessorCount, TimeProvider.System);
 
     /// <summary>True if the CA of the client's certificate was removed, so the connection should close after this request.</summary>
     public static bool IsDistrusted(HttpContext context) => context.Features.Get<CertificateFeature>() is { End.IsCancellationRequested: true };
@@ -29,13 +30,18 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     {
         endpoint.Use(next => connection =>
         {
-            InputOf(connection).IsInHandshake = true;
+            InputOf(connection).Handshake = _handshakes.Begin();
             return next(connection);
         });
-        endpoint.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = handshake => new(OptionsFor(handshake.Connection)) });
+        endpoint.UseHttps(new TlsHandshakeCallbackOptions
+        {
+            HandshakeTimeout = HandshakeQueue.Timeout,
+            OnConnection = handshake => new(OptionsFor(handshake.Connection)),
+        });
         endpoint.Use(next => connection =>
         {
-            InputOf(connection).IsInHandshake = false;
+            InputOf(connection).Handshake = null;
+            TlsBatchingWriter.Attach(connection);
             return connection.Features.Get<CertificateFeature>() is { } trusted ? CloseIfDistrustedAsync(connection, next, trusted.End) : next(connection);
         });
     }
@@ -57,8 +63,8 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
             ClientCertificateRequired = current.Authorities is not null,
             CertificateChainPolicy = current.TrustOnlyAuthorities(),
 
-            // Disable resumption if clients have certificates, because a resumed session lacks the client's intermediate CAs.
-            AllowTlsResume = current.Authorities is null,
+            // Sessions with client certificates must not be resumed, because a resumed session lacks the client's intermediate CAs.
+            AllowTlsResume = current.Authorities is null || OpenSslDefaults.AreApplied,
             RemoteCertificateValidationCallback = (_, certificate, chain, _) => Accepts(connection, certificate, chain),
         };
     }

@@ -47,6 +47,7 @@ internal static class ServerApp
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
             sockets.CreateBoundListenSocket = ClientSocketOptions.Listen;
+            sockets.Backlog = ClientSocketOptions.Backlog;
             sockets.MaxReadBufferSize = host.Budget.ReadAheadBytes;
 
             // Requests run on the thread that completes the socket operation. Inline scheduling is safe in any host, because no handler blocks.

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Settings;
@@ -70,6 +71,30 @@ public sealed class ClientTlsTests : IDisposable
             await Assert.ThrowsAnyAsync<HttpRequestException>(() => client.GetStringAsync("/livez"));
             return _log.Lines.Any(line => line.Contains(reason, StringComparison.Ordinal));
         }, $"the log says '{reason}'");
+    }
+
+    // Only the program applies OpenSslDefaults. A session that was resumed would lack the intermediate CA, and be refused.
+    [Fact]
+    public async Task ClientCertificate_OfAnIntermediateCa_IsAcceptedOnEveryConnectionToTheProgram()
+    {
+        using TestCa intermediate = new("intermediate", _ca);
+        (TlsPaths node, TlsPaths own) = (_ca.Issue("server", "localhost"), intermediate.Issue("me", "me"));
+        var chain = SslStreamCertificateContext.Create(
+            X509Certificate2.CreateFromPemFile(own.Certificate, own.Key), [X509CertificateLoader.LoadCertificateFromFile(intermediate.CaPath)], offline: true);
+        int port = Ports.Next();
+        using RaftStoreProcess program = RaftStoreProcess.Start(
+            "--data", _ca.CaPath + ".data", "--listen", $"https://127.0.0.1:{port}", "--peer-listen", $"127.0.0.1:{Ports.Next()}",
+            "--tls-cert", node.Certificate, "--tls-key", node.Key, "--tls-client-ca", _ca.CaPath, "--tls-client-auth", "required");
+        await program.PrintsAsync("Serving clients");
+
+        foreach (SslProtocols protocol in new[] { SslProtocols.Tls12, SslProtocols.Tls12, SslProtocols.Tls13, SslProtocols.Tls13 })
+        {
+            using HttpClient client = new(new SocketsHttpHandler
+            {
+                SslOptions = { CertificateChainPolicy = _ca.Policy, ClientCertificateContext = chain, EnabledSslProtocols = protocol },
+            });
+            Assert.Equal(HttpStatusCode.OK, (await client.GetAsync($"https://localhost:{port}/livez")).StatusCode);
+        }
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Limits;
@@ -168,6 +169,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 
         public PipeReader Reader => this;
 
+        [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
         public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
         {
             if (_memory is not null && !_isInMessage && context.Features.Get<ApiRequest>() is { Policy.IsLongRunning: true })
