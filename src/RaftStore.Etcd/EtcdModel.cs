@@ -103,10 +103,11 @@ internal static class EtcdMarshaller<T>
         {
             // Set the payload length first, so that gRPC can write to the connection without an intermediate buffer.
             byte[] head = Encode(message, new ArrayBufferWriter<byte>());
-            context.SetPayloadLength(head.Length + events.Sum(encoded => encoded.Length));
+            int eventBytes = events.Sum(encoded => encoded.Length);
+            context.SetPayloadLength(head.Length + eventBytes);
             IBufferWriter<byte> target = context.GetBufferWriter();
             target.Write(head);
-            events.ForEach(encoded => target.Write(encoded));
+            WriteEvents(target, events, eventBytes);
         }
         else if (message is SnapshotResponse { Blob.IsEmpty: false } piece)
         {
@@ -130,6 +131,33 @@ internal static class EtcdMarshaller<T>
         }
 
         context.Complete();
+    }
+
+    /// <summary>Asks for long spans, because Kestrel's writer takes a lock for each call, and hands out only 4 KiB by default.</summary>
+    private static void WriteEvents(IBufferWriter<byte> target, List<byte[]> events, int leftBytes)
+    {
+        const int MaxSpanBytes = 32 << 10;
+        Span<byte> span = default;
+        int filled = 0;
+        foreach (byte[] encoded in events)
+        {
+            for (ReadOnlySpan<byte> rest = encoded; !rest.IsEmpty;)
+            {
+                if (filled == span.Length)
+                {
+                    target.Advance(filled);
+                    span = target.GetSpan(Math.Min(leftBytes, MaxSpanBytes));
+                    filled = 0;
+                }
+
+                int length = Math.Min(rest.Length, span.Length - filled);
+                rest[..length].CopyTo(span[filled..]);
+                rest = rest[length..];
+                (filled, leftBytes) = (filled + length, leftBytes - length);
+            }
+        }
+
+        target.Advance(filled);
     }
 
     private static T Read(DeserializationContext context)
