@@ -41,6 +41,18 @@ public sealed class EntryBatchTests
     [Fact]
     public void Crc32C_CheckString_HasPublishedValue() => Assert.Equal(0xE3069283u, Crc32C.Compute("123456789"u8));
 
+    [Theory]
+    [InlineData(3071)]
+    [InlineData(3072)]
+    [InlineData(100_003)]
+    public void Crc32C_LongData_EqualsOneByteAtATime(int length)
+    {
+        byte[] data = new byte[length];
+        new Random(length).NextBytes(data);
+
+        Assert.Equal(data.Aggregate(7u, (crc, next) => Crc32C.Append(crc, [next])), Crc32C.Append(7, data));
+    }
+
     [Fact]
     public void TryDecode_SealedBatch_ReturnsSameEntries()
     {
