@@ -126,6 +126,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         }
 
         long address = segment.AddressOf(segment.UsedBytes);
+        segment.Memory.Prefault(segment.UsedBytes + bytes);
         BinaryPrimitives.WriteInt32LittleEndian(segment.Memory.Bytes[segment.UsedBytes..], length);
         segment.UsedBytes += bytes;
         segment.LiveBytes += bytes;

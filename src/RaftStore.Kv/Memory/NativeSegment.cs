@@ -13,9 +13,15 @@ internal sealed unsafe partial class NativeSegment : IDisposable
     private const int ReadWrite = 0x1 | 0x2;
     private const int PrivateAnonymous = 0x02 | 0x20;
     private const int NoHugePages = 15;
+    private const int PopulateWrite = 23;
     private const int CacheLineBytes = 64;
 
+    /// <summary>How much memory <see cref="Prefault"/> maps at a time. In a VM, this took 40 µs instead of 65 µs for single page faults. Larger steps were no
+    /// faster, and would delay single writes.</summary>
+    private const int PrefaultBytes = 64 << 10;
+
     private byte* _start;
+    private int _prefaultedBytes;
 
     /// <summary>Allocates a block with unspecified contents.</summary>
     /// <exception cref="InsufficientMemoryException">The operating system refused the allocation.</exception>
@@ -44,6 +50,17 @@ internal sealed unsafe partial class NativeSegment : IDisposable
 
     /// <summary>The block's memory. The span must not be used after <see cref="Dispose"/>.</summary>
     internal Span<byte> Bytes => new(_start, Length);
+
+    /// <summary>Makes the block's first bytes resident, because they are about to be written. This is only a hint, which Linux follows from 5.14 on.</summary>
+    internal void Prefault(int bytes)
+    {
+        if (bytes > _prefaultedBytes && OperatingSystem.IsLinux())
+        {
+            int end = (int)Math.Min(Length, ((long)bytes + PrefaultBytes - 1) / PrefaultBytes * PrefaultBytes);
+            _ = Advise(_start + _prefaultedBytes, (nuint)(end - _prefaultedBytes), PopulateWrite);
+            _prefaultedBytes = end;
+        }
+    }
 
     /// <summary>Asks an x86 processor to load three cache lines. A prefetch is only a hint, and never causes a memory fault.</summary>
     internal void Prefetch(int offset) => Prefetch(_start + offset, 3 * CacheLineBytes);
