@@ -19,6 +19,10 @@ public sealed class RaftOptions
     /// <summary>The longest election timeout, in milliseconds.</summary>
     public int MaxElectionTimeoutMs { get; init; } = 2000;
 
+    /// <summary>True to shorten a restarted node's first election timeout to a fifth, like etcd's <c>--initial-election-tick-advance</c>. After a restart of
+    /// all nodes, there is no leader to wait for. If there is a leader, its followers reject the early pre-vote.</summary>
+    public bool ShortensFirstElection { get; init; }
+
     /// <summary>Time between two heartbeats, in milliseconds.</summary>
     public int HeartbeatIntervalMs { get; init; } = 100;
 

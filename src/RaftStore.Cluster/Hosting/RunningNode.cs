@@ -20,6 +20,10 @@ internal sealed class RunningNode : IDisposable
     /// <summary>ETIMEDOUT.</summary>
     private const int TimedOutErrno = 110;
 
+    /// <summary>How much of the replayed log stays in memory, for followers that are slightly behind. Other followers are served from the disk. Keeping more
+    /// would slow down the replay, because the garbage collector would copy every batch.</summary>
+    private const long ReplayedLogCacheBytes = 512 << 10;
+
     private readonly NodeRuntime _runtime;
     private readonly WriteAheadLog _log;
     private readonly StatusLogger _statusLogger;
@@ -69,7 +73,7 @@ internal sealed class RunningNode : IDisposable
         Stopwatch watch = Stopwatch.StartNew();
         (PeerNetwork network, NodeClock clock, ActiveClientCounter clients, FaultInjector? faults, ILogger log, MemoryBudget budget, _, _) = dependencies;
         RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions { MaxRetainedBytes = settings.KeptLogBytes }, clock.NowMs,
-            NowMicroseconds, progress.Take, budget.LogCacheBytes);
+            NowMicroseconds, progress.Take, ReplayedLogCacheBytes);
         try
         {
             LogRecovery(log, identity, recovered, watch.ElapsedMilliseconds);
@@ -148,6 +152,7 @@ internal sealed class RunningNode : IDisposable
                 HeartbeatIntervalMs = settings.HeartbeatMs,
                 MinElectionTimeoutMs = settings.MinElectionTimeoutMs,
                 MaxElectionTimeoutMs = settings.MaxElectionTimeoutMs,
+                ShortensFirstElection = true,
                 ReadReplicaTimeoutMs = settings.ReadReplicaTimeoutMs,
                 CatchUpBytes = budget.LogCacheBytes,
                 MaxUnappliedBytes = budget.UnappliedBytes,

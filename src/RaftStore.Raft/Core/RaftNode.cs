@@ -30,6 +30,10 @@ public sealed partial class RaftNode
         {
             _state.Election.MakeDue();
         }
+        else if (options.ShortensFirstElection && Term > 0)
+        {
+            _state.Election.Shorten();
+        }
     }
 
     /// <summary>Advances the node's clock and runs all timers that are due.</summary>

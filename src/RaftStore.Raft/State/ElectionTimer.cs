@@ -7,6 +7,9 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
     /// even if no node is fit.</summary>
     private const int MaxYields = 2;
 
+    /// <summary>See <see cref="RaftOptions.ShortensFirstElection"/>. By default, the shortened timeout is still two to four heartbeat intervals.</summary>
+    private const int RestartDivisor = 5;
+
     private readonly Prng _prng = new(options.Seed);
     private int _yields;
     private long _deadlineMs = long.MaxValue;
@@ -40,6 +43,9 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
 
     /// <summary>Expires the timer at once. A single-node cluster does not need to wait.</summary>
     public void MakeDue() => _deadlineMs = state.NowMs;
+
+    /// <summary>Shortens the running timeout of a node that has just restarted.</summary>
+    public void Shorten() => _deadlineMs = state.NowMs + ((_deadlineMs - state.NowMs) / RestartDivisor);
 
     private void Wait() => _deadlineMs = state.NowMs + _prng.NextBetween(options.MinElectionTimeoutMs, options.MaxElectionTimeoutMs);
 }

@@ -21,6 +21,20 @@ public sealed class ElectionTimingTests
         Assert.InRange(seen.Average(), 1440, 1560);
     }
 
+    [Theory]
+    [InlineData(0, 1000, 2000)]
+    [InlineData(3, 200, 400)]
+    public void FirstTimeout_Shortened_OnlyAfterARestart(long term, long minMs, long maxMs)
+    {
+        var node = new Driver(term: term, options: new RaftOptions { Id = Node(1), Seed = 1, ShortensFirstElection = true });
+
+        Assert.InRange(TimeToCampaign(node), minMs, maxMs);
+
+        node.Step(new Heartbeat(Node(2), Node(1), term + 1, 0, 0, -1, 0, 0));
+        node.Sync();
+        Assert.InRange(TimeToCampaign(node), 1000, 2000);
+    }
+
     [Fact]
     public void Section3_4_Timeout_IsRedrawnEachTime()
     {
