@@ -45,7 +45,8 @@ public sealed record NodeOptions
     /// object heap, which only a full collection frees.</summary>
     public int SnapshotChunkBytes { get; init; } = 64 << 10;
 
-    /// <summary>The maximum snapshot bytes to read or write per second. Throttling snapshots leaves disk and CPU capacity for client writes.</summary>
+    /// <summary>The maximum snapshot bytes to read or write per second. Throttling snapshots leaves disk and CPU capacity for client writes. Sending
+    /// is throttled only while writes wait for their commit.</summary>
     public long SnapshotBytesPerSecond { get; init; } = 64L << 20;
 
     /// <summary>On a full disk, puts are refused once the log has fewer free bytes than this. The reserved log space lets clients still delete keys, compact

@@ -109,12 +109,14 @@ internal readonly struct KeyVersion
         set => BinaryPrimitives.WriteInt64LittleEndian(_arena[Address][^sizeof(long)..], value);
     }
 
-    internal static KeyVersion Create(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp)
+    /// <summary>Writes a version, and compresses its value if that saves memory.</summary>
+    /// <param name="isCompressed">True if the value already has the format of <see cref="ValueCompression"/>.</param>
+    internal static KeyVersion Create(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp, bool isCompressed = false)
     {
         KvInvariant.Check(key.Length is > 0 and <= HardLimits.MaxKeyBytes && !stamp.IsTombstone, "a version has an impossible key or stamp");
-        if (value.Length is < ValueCompression.MinValueBytes or > ValueCompression.MaxValueBytes)
+        if (isCompressed || value.Length is < ValueCompression.MinValueBytes or > ValueCompression.MaxValueBytes)
         {
-            return Write(arena, key, value, stamp);
+            return Write(arena, key, value, stamp, isCompressed ? CompressedFlag : 0);
         }
 
         byte[] buffer = ArrayPool<byte>.Shared.Rent(value.Length);

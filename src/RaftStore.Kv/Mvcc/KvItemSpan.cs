@@ -47,6 +47,11 @@ public readonly ref struct KvItemSpan
 
     internal VersionMetadata Stamp { get; }
 
+    internal bool IsCompressed => _isCompressed;
+
+    /// <summary>The value as it is stored; see <see cref="IsCompressed"/>.</summary>
+    internal ReadOnlySpan<byte> StoredValue => _stored[_keyBytes..];
+
     /// <summary>The same item with an empty value.</summary>
     public KvItemSpan WithoutValue() => new(Key, _keyBytes, Stamp);
 
@@ -92,7 +97,8 @@ public readonly ref struct KvItemSpan
     }
 
     /// <summary>Hashes <see cref="KeyAndValue"/> without allocating.</summary>
-    internal UInt128 HashKeyAndValue()
+    /// <param name="value">The uncompressed value if the caller has it, which saves decompressing; otherwise empty.</param>
+    internal UInt128 HashKeyAndValue(ReadOnlySpan<byte> value)
     {
         if (!_isCompressed)
         {
@@ -100,7 +106,13 @@ public readonly ref struct KvItemSpan
         }
 
         byte[] buffer = ArrayPool<byte>.Shared.Rent(Length);
-        CopyTo(buffer);
+        Key.CopyTo(buffer);
+        if (value.IsEmpty)
+        {
+            CopyValueTo(buffer.AsSpan(_keyBytes));
+        }
+
+        value.CopyTo(buffer.AsSpan(_keyBytes));
         UInt128 hash = Hash128.Of(buffer.AsSpan(0, Length));
         ArrayPool<byte>.Shared.Return(buffer);
         return hash;

@@ -2,8 +2,8 @@ using K4os.Compression.LZ4;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Compresses individual values in memory. The format is the original length as an i32, followed by an LZ4 block. The log, snapshots, hashes and the
-/// quota use only the original value, so nodes may compress differently.</summary>
+/// <summary>Compresses individual values in memory. The format is the original length as an i32, followed by an LZ4 block. A node's own snapshots keep
+/// this format (ADR 45). The log, hashes and the quota use only the original value, so nodes may compress differently.</summary>
 internal static class ValueCompression
 {
     /// <summary>Shorter values are not compressed, because they seldom contain repetitions.</summary>
@@ -24,6 +24,15 @@ internal static class ValueCompression
 
     /// <summary>The length of the uncompressed value, in bytes.</summary>
     internal static int LengthOf(ReadOnlySpan<byte> compressed) => BinaryPrimitives.ReadInt32LittleEndian(compressed);
+
+    /// <summary>Decompresses bytes that may be damaged.</summary>
+    /// <param name="target">Receives the value; <see cref="MaxValueBytes"/> long.</param>
+    /// <returns>The value's length, or -1 if the bytes are not a compressed value.</returns>
+    internal static int TryDecompress(ReadOnlySpan<byte> compressed, Span<byte> target)
+    {
+        int length = compressed.Length > sizeof(int) ? LengthOf(compressed) : -1;
+        return length > compressed.Length && length <= MaxValueBytes && LZ4Codec.Decode(compressed[sizeof(int)..], target[..length]) == length ? length : -1;
+    }
 
     /// <summary>Writes the uncompressed value to the start of a buffer.</summary>
     /// <exception cref="KvInvariantException">The compressed value is corrupt.</exception>

@@ -102,12 +102,14 @@ internal sealed class VersionStore : IDisposable
     /// currently exist. A tombstone ignores the <paramref name="key"/> and <paramref name="value"/> arguments.</param>
     /// <param name="isEvent">True to add the version to the event log. Pass false for a snapshot's versions that were written at or before the dropped
     /// revision.</param>
-    internal KeyVersion Append(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp, bool isEvent = true)
+    /// <param name="isCompressed">True if the value already has the format of <see cref="ValueCompression"/>.</param>
+    internal KeyVersion Append(
+        in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp, bool isEvent = true, bool isCompressed = false)
     {
         KvInvariant.Check(was.Newest is not { } newest || stamp.Id.IsAfter(newest.Stamp.Id), "a key was written twice by one change");
         KvInvariant.Check(was.IsLive || !stamp.IsTombstone, "a key that does not exist was deleted");
         KeyVersion version = stamp.IsTombstone
-            ? KeyVersion.CreateTombstone(_arena, was.Newest!.Value.Address, stamp) : KeyVersion.Create(_arena, key, value, stamp);
+            ? KeyVersion.CreateTombstone(_arena, was.Newest!.Value.Address, stamp) : KeyVersion.Create(_arena, key, value, stamp, isCompressed);
         if (was.Newest is { Address: var older })
         {
             VersionIndex.Replace(was.After.Previous!.Value, new IndexSlot(older, VersionState.Superseded), stamp.ModRevision);

@@ -166,10 +166,13 @@ public sealed class KvReader : IDisposable
 
     /// <summary>Writes the whole state with its history, without checking permissions. The order of the output depends only on the state.</summary>
     /// <param name="progress">Called from time to time with the bytes written so far, so that the caller can limit the rate.</param>
+    /// <param name="keepsCompression">True to write compressed values as they are in memory, if the state's rules allow it. Such a snapshot is smaller and
+    /// loads faster, but its bytes may differ between builds.</param>
     /// <exception cref="KvInvariantException">The state in memory does not match its hash; the written bytes are useless.</exception>
-    public void WriteSnapshot(IBufferWriter<byte> target, Action<long>? progress = null)
+    public void WriteSnapshot(IBufferWriter<byte> target, Action<long>? progress = null, bool keepsCompression = false)
     {
-        foreach (long writtenBytes in WriteSnapshotInSteps(target))
+        SnapshotWriter writer = new(Store, View.Summary, target, keepsCompression && SnapshotFormat.AllowsCompression(View.Rules));
+        foreach (long writtenBytes in writer.Steps())
         {
             progress?.Invoke(writtenBytes);
         }
@@ -179,7 +182,8 @@ public sealed class KvReader : IDisposable
     /// total number of bytes written so far.</summary>
     /// <exception cref="KvInvariantException">The state in memory does not match its hash, as in <see cref="WriteSnapshot"/>. A hash mismatch is detected
     /// before the snapshot is complete.</exception>
-    public IEnumerable<long> WriteSnapshotInSteps(IBufferWriter<byte> target) => new SnapshotWriter(Store, View.Summary, target).Steps();
+    public IEnumerable<long> WriteSnapshotInSteps(IBufferWriter<byte> target)
+        => new SnapshotWriter(Store, View.Summary, target, keepsCompression: false).Steps();
 
     /// <summary>Ends the scope. Thread-safe and idempotent.</summary>
     public void Dispose()

@@ -17,6 +17,9 @@ public sealed class KvSnapshotLoader
 
     // The current key, followed by its current value.
     private byte[] _keyAndValue = new byte[2 * HardLimits.MaxKeyBytes];
+
+    // The same with the value decompressed, if the snapshot has it compressed.
+    private byte[] _original = [];
     private readonly byte[] _lastKey = new byte[HardLimits.MaxKeyBytes];
     private int _lastKeyBytes;
     private VersionTotals _totals;
@@ -72,6 +75,9 @@ public sealed class KvSnapshotLoader
         Refused,
     }
 
+    /// <summary>True if this loader builds no store.</summary>
+    public bool ChecksOnly => _checksOnly;
+
     /// <summary>Adds the next block of the snapshot. Blocks may be split at any byte.</summary>
     /// <exception cref="FormatException">The bytes are not a snapshot in a known format; the loader cannot be used any more.</exception>
     public void Add(ReadOnlySpan<byte> block)
@@ -117,14 +123,24 @@ public sealed class KvSnapshotLoader
             : throw Invalid($"The snapshot's {_totals.Keys} keys of {_totals.StoredBytes} bytes do not match the state hash that it records.");
     }
 
+    /// <summary>Frees the memory of an unfinished store at once. The loader cannot be used afterwards. A store that was already created from this loader is not
+    /// affected.</summary>
+    public void Abandon()
+    {
+        _state?.Versions.Dispose();
+        (_state, _part) = (null, SnapshotSection.Refused);
+    }
+
     /// <summary>Returns the loaded state.</summary>
     /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
     internal KvState Complete()
     {
         KvInvariant.Check(!_checksOnly, "a loader that only checks was asked for its store");
         Check();
-        _state!.Restore(_header!, _totals);
-        return _state;
+        KvState state = _state!;
+        state.Restore(_header!, _totals);
+        _state = null;
+        return state;
     }
 
     private static FormatException Invalid(FormattableString why) => new(FormattableString.Invariant(why));
@@ -261,14 +277,17 @@ public sealed class KvSnapshotLoader
 
     private void TakeVersion()
     {
-        KvItemSpan version = new(_keyAndValue.AsSpan(0, _wantedBytes), _keyBytes, _stamp);
+        ReadOnlySpan<byte> stored = _keyAndValue.AsSpan(0, _wantedBytes);
+        bool isCompressed = SnapshotFormat.IsCompressed(_numbers);
+        KvItemSpan version = new(isCompressed ? Decompress(stored) : stored, _keyBytes, _stamp);
         _totals.Add(version, _previousBytes);
-        (_previous, _previousBytes) = (_stamp, _stamp.IsTombstone ? 0 : _wantedBytes);
+        (_previous, _previousBytes) = (_stamp, _stamp.IsTombstone ? 0 : version.Length);
         if (!_checksOnly)
         {
             VersionStore store = _state!.Versions;
             bool isEvent = _stamp.ModRevision > _header!.DroppedRevision;
-            _previousVersion = store.Append(new KeyLookupResult(store.Index.End, _previousVersion), version.Key, version.Value, _stamp, isEvent);
+            KeyLookupResult last = new(store.Index.End, _previousVersion);
+            _previousVersion = store.Append(last, version.Key, stored[_keyBytes..], _stamp, isEvent, isCompressed);
         }
 
         if (--_versionsLeft > 0)
@@ -284,6 +303,17 @@ public sealed class KvSnapshotLoader
 
         _keysLeft--;
         ExpectKeyOrEnd();
+    }
+
+    /// <returns>The key, followed by the original value.</returns>
+    private ReadOnlySpan<byte> Decompress(ReadOnlySpan<byte> stored)
+    {
+        _original = _original.Length > 0 ? _original : new byte[HardLimits.MaxKeyBytes + ValueCompression.MaxValueBytes];
+        stored[.._keyBytes].CopyTo(_original);
+        int valueBytes = ValueCompression.TryDecompress(stored[_keyBytes..], _original.AsSpan(_keyBytes));
+        return valueBytes >= 0 && SnapshotFormat.AllowsCompression(_state!.Rules)
+            ? _original.AsSpan(0, _keyBytes + valueBytes)
+            : throw Invalid($"The snapshot holds an invalid compressed value at revision {_stamp.ModRevision}.");
     }
 
     private void ExpectRecordOrTable()

@@ -47,10 +47,10 @@ namespace RaftStore.Kv.Snapshots;
 ///  16  i64  version; 0 marks a tombstone
 ///  24  i64  lease
 ///  32  i64  cluster time of the entry that made it, ms
-///  40  u32  bytes of the value; the top bit is set if an attribution follows
+///  40  u32  bytes of the value as it is stored; bit 31 is set if an attribution follows, and bit 30 if the value is compressed
 ///  44  i32  ordinal: the number of earlier changes in the same revision
 ///  48  the attribution, if there is one: i64 time of day, i64 account
-///      the value
+///      the value; a compressed one is its original length as an i32, then an LZ4 block (from rules version 8 on)
 /// </code>
 /// The snapshot ends with the last key. A snapshot does not contain the event log. The loader rebuilds the event log from the versions that are newer than the
 /// dropped revision. The rebuilt events are sorted by revision, then ordinal, then key.
@@ -69,6 +69,8 @@ internal static class SnapshotFormat
 
     private const uint AttributedFlag = 1U << 31;
 
+    private const uint CompressedFlag = 1U << 30;
+
     private static ReadOnlySpan<byte> Magic => "RSKVSNAP"u8;
 
     /// <summary>An upper bound on the snapshot size of a state's keys, versions and tables.</summary>
@@ -82,6 +84,13 @@ internal static class SnapshotFormat
     /// <summary>The length of a version without its value, from its first <see cref="VersionHeaderBytes"/>.</summary>
     internal static int HeaderBytesOf(ReadOnlySpan<byte> source) =>
         VersionHeaderBytes + (BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) >= AttributedFlag ? Attribution.EncodedBytes : 0);
+
+    /// <summary>True if the value that follows this version header is compressed.</summary>
+    internal static bool IsCompressed(ReadOnlySpan<byte> source) => (BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) & CompressedFlag) != 0;
+
+    /// <summary>True if a snapshot may hold compressed values. Builds from before these rules cannot read them, and are gone once the rules are
+    /// active.</summary>
+    internal static bool AllowsCompression(RulesVersion rules) => rules >= RulesVersion.V8;
 
     internal static void WriteHeader(Span<byte> target, StateSummary summary, int tables)
     {
@@ -173,7 +182,8 @@ internal static class SnapshotFormat
         BinaryPrimitives.WriteInt64LittleEndian(target[16..], stamp.Version);
         BinaryPrimitives.WriteInt64LittleEndian(target[24..], stamp.Lease);
         BinaryPrimitives.WriteInt64LittleEndian(target[32..], stamp.ClusterTimeMs);
-        BinaryPrimitives.WriteUInt32LittleEndian(target[40..], (uint)version.ValueLength | (stamp.Attribution.IsKnown ? AttributedFlag : 0));
+        uint flags = (stamp.Attribution.IsKnown ? AttributedFlag : 0) | (version.IsCompressed ? CompressedFlag : 0);
+        BinaryPrimitives.WriteUInt32LittleEndian(target[40..], (uint)version.StoredValue.Length | flags);
         BinaryPrimitives.WriteInt32LittleEndian(target[44..], stamp.Ordinal);
         if (stamp.Attribution.IsKnown)
         {
@@ -192,7 +202,7 @@ internal static class SnapshotFormat
             ClusterTimeMs: BinaryPrimitives.ReadInt64LittleEndian(source[32..]),
             Ordinal: BinaryPrimitives.ReadInt32LittleEndian(source[44..]),
             Attribution: HeaderBytesOf(source) > VersionHeaderBytes ? Attribution.Read(source[VersionHeaderBytes..]) : default);
-        uint claimedBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) & ~AttributedFlag;
+        uint claimedBytes = BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) & ~(AttributedFlag | CompressedFlag);
         bool tombstone = stamp.Version == 0;
         bool isValid = claimedBytes <= HardLimits.MaxValueBytes
             && stamp is { Ordinal: >= 0, Version: >= 0, ClusterTimeMs: >= 0, ModRevision: > 0 }

@@ -7,12 +7,13 @@ namespace RaftStore.Kv.Snapshots;
 /// <summary>Writes a state as a snapshot, step by step, while the store changes. The writer buffers only one large version or a few small ones.</summary>
 /// <remarks>The written data is hashed again and compared with the state hash, to detect bit flips in memory. A corrupt state must not be sent to another node.
 /// A corrupt state must not be saved to disk, because the snapshot is the only copy once the log is truncated.</remarks>
-internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, IBufferWriter<byte> target)
+/// <param name="keepsCompression">True to write compressed values as they are in memory.</param>
+internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, IBufferWriter<byte> target, bool keepsCompression)
 {
     /// <summary>Bytes per step: small enough to throttle evenly and to buffer for many clients, and large enough to make the overhead negligible.</summary>
     private const int StepBytes = 64 << 10;
 
-    /// <summary>Bytes to copy under the read lock at a time: about a hundred versions.</summary>
+    /// <summary>Uncompressed bytes to hash and copy under the read lock at a time: about a hundred versions.</summary>
     private const int BatchBytes = 16 << 10;
 
     private readonly ArrayBufferWriter<byte> _batch = new(2 * BatchBytes);
@@ -91,6 +92,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
     {
         using StoreLock.LockScope scope = store.EnterRead(_dropped);
         IndexCursor at = store.Index.Seek(_key, _after).Normalized;
+        long endBytes = _totals.StoredBytes + BatchBytes;
         for (int i = 0; at.HasSlot; i++)
         {
             store.Index.PrefetchAfter(at);
@@ -107,7 +109,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
                 at = _versionsLeft == 0 && at.Slot.State == VersionState.Superseded ? store.Index.SeekFrom(at, version.Key, ChangeId.Latest) : at.Next;
             }
 
-            if (i >= VersionStore.ReadBatch || _batch.WrittenCount >= BatchBytes)
+            if (i >= VersionStore.ReadBatch || _batch.WrittenCount >= BatchBytes || _totals.StoredBytes >= endBytes)
             {
                 (_key, _after) = (version.Key.ToArray(), _versionsLeft > 0 ? version.Stamp.Id : ChangeId.Latest);
                 return true;
@@ -148,13 +150,24 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
 
     private void Copy(in KvItemSpan version)
     {
-        _totals.Add(version, _replacedBytes);
+        byte[] buffer = version.IsCompressed ? ArrayPool<byte>.Shared.Rent(version.Length) : [];
+        KvItemSpan original = version.Decompress(buffer);
+        _totals.Add(original, _replacedBytes);
         _replacedBytes = version.Stamp.IsTombstone ? 0 : version.Length;
         _versionsLeft--;
+        Write(keepsCompression ? version : original);
+        if (version.IsCompressed)
+        {
+            ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
+    private void Write(in KvItemSpan version)
+    {
         int headerBytes = SnapshotFormat.HeaderBytesOf(version.Stamp);
-        Span<byte> record = _batch.GetSpan(headerBytes + version.ValueLength);
+        Span<byte> record = _batch.GetSpan(headerBytes + version.StoredValue.Length);
         SnapshotFormat.WriteVersionHeader(record, version);
-        version.CopyValueTo(record[headerBytes..]);
-        _batch.Advance(headerBytes + version.ValueLength);
+        version.StoredValue.CopyTo(record[headerBytes..]);
+        _batch.Advance(headerBytes + version.StoredValue.Length);
     }
 }

@@ -348,7 +348,7 @@ internal sealed class KvState
         VersionMetadata stamp = new(createRevision, Revision, number, lease, ClusterTimeMs, _changes, Attribution);
         KeyVersion version = Versions.Append(was, key, value, stamp);
         int replacedBytes = was.Live?.StoredBytes ?? 0;
-        _totals.Add(version.AsSpan(), replacedBytes);
+        _totals.Add(version.AsSpan(), replacedBytes, value);
         if (Quotas.Count > 0)
         {
             Quotas.Charge(version.Key, QuotaUsageDelta.Of(replacedBytes, key.Length + value.Length));

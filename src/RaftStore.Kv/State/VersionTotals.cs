@@ -34,10 +34,11 @@ internal record struct VersionTotals
 
     /// <summary>Adds a new version of a key to the totals.</summary>
     /// <param name="replacedBytes">The size of the key and value in the version that is replaced; 0 if the key did not exist.</param>
-    internal void Add(in KvItemSpan version, int replacedBytes)
+    /// <param name="value">See <see cref="KvItemSpan.HashKeyAndValue"/>.</param>
+    internal void Add(in KvItemSpan version, int replacedBytes, ReadOnlySpan<byte> value = default)
     {
         int bytes = version.Length;
-        HashSum = unchecked(HashSum + Hash(version));
+        HashSum = unchecked(HashSum + Hash(version, value));
         StoredBytes += bytes;
         if (replacedBytes > 0)
         {
@@ -57,7 +58,7 @@ internal record struct VersionTotals
     /// <summary>Removes a version that is not live.</summary>
     internal void Remove(in KvItemSpan version)
     {
-        HashSum = unchecked(HashSum - Hash(version));
+        HashSum = unchecked(HashSum - Hash(version, value: []));
         StoredBytes -= version.Length;
         if (version.Stamp.IsTombstone)
         {
@@ -71,10 +72,10 @@ internal record struct VersionTotals
 
     /// <summary>Hashes a version's replicated data. The hash input packs the key length and the ordinal (the change's position within its revision) into one
     /// integer.</summary>
-    private static UInt128 Hash(in KvItemSpan version)
+    private static UInt128 Hash(in KvItemSpan version, ReadOnlySpan<byte> value)
     {
         VersionMetadata stamp = version.Stamp;
-        UInt128 content = version.HashKeyAndValue();
+        UInt128 content = version.HashKeyAndValue(value);
         ReadOnlySpan<ulong> parts =
         [
             (ulong)(content >> 64),

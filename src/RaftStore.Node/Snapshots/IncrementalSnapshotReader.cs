@@ -14,13 +14,17 @@ internal sealed class IncrementalSnapshotReader(SnapshotFileReader reader, KvSna
 
     public KvSnapshotLoader Loader { get; } = loader;
 
+    /// <inheritdoc cref="SnapshotFileReader.CanReadBlock"/>
+    public bool CanRead(long heldBytes) => reader.CanReadBlock(heldBytes);
+
     /// <summary>Reads the next piece.</summary>
+    /// <param name="heldBytes">How much of a growing file has arrived. Omit it for a complete file.</param>
     /// <returns>True at the end, after every checksum in the file has matched.</returns>
     /// <exception cref="DataDirectoryException">The file is damaged.</exception>
     /// <exception cref="FormatException">The file's content is in a format that this version of RaftStore cannot read.</exception>
-    public bool ReadNext()
+    public bool ReadNext(long heldBytes = long.MaxValue)
     {
-        for (int read = 0; read < pieceBytes;)
+        for (int read = 0; read < pieceBytes && CanRead(heldBytes);)
         {
             ReadOnlyMemory<byte> block = reader.ReadBlock();
             if (block.IsEmpty)
@@ -36,5 +40,10 @@ internal sealed class IncrementalSnapshotReader(SnapshotFileReader reader, KvSna
         return false;
     }
 
-    public void Close() => reader.Dispose();
+    /// <summary>Closes the file, and frees the loaded state unless a store has taken it.</summary>
+    public void Close()
+    {
+        reader.Dispose();
+        Loader.Abandon();
+    }
 }

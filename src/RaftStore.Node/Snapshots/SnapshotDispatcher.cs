@@ -49,7 +49,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
     {
         if (retention.InTransfer.Count > 0 && response.Term == context.Core.Term)
         {
-            worker.Enqueue(new ChunkAckJob(response));
+            worker.Enqueue(new ChunkAckJob(response, AreWritesWaiting: context.Core.CommitIndex < context.Core.LastEntry.Index));
         }
     }
 

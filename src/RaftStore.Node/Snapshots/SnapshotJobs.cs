@@ -13,7 +13,8 @@ internal sealed record SaveSnapshotJob(KvReader Reader, SnapshotMetadata Metadat
 internal sealed record SendSnapshotJob(NodeId Peer, long Term, long MinIndex, bool IsForReadReplica = false);
 
 /// <summary>A follower has acknowledged an offset in the snapshot file.</summary>
-internal sealed record ChunkAckJob(InstallSnapshotResponse Response);
+/// <param name="AreWritesWaiting">True if this leader has entries that are not committed yet.</param>
+internal sealed record ChunkAckJob(InstallSnapshotResponse Response, bool AreWritesWaiting);
 
 /// <summary>The snapshot connection to a follower was reopened, so all chunks in flight are lost.</summary>
 internal sealed record ResendChunksJob(NodeId Peer);
@@ -28,6 +29,9 @@ internal sealed record CancelOldSendsJob;
 /// state.</summary>
 /// <param name="Replaces">True if the received snapshot may replace a corrupt local snapshot at the same index.</param>
 internal sealed record StoreChunkJob(InstallSnapshot Chunk, bool Replaces = false);
+
+/// <summary>This node's state is no longer empty, so a snapshot must not be loaded next to it.</summary>
+internal sealed record StopPreloadingJob;
 
 /// <summary>Mark this node as quarantined.</summary>
 internal sealed record MarkQuarantineJob(QuarantineInfo Note);

@@ -21,9 +21,17 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
     /// <summary>An optional callback that frees the old state's memory at once.</summary>
     public Action? Reclaim { get; set; }
 
-    public void Begin(LoadSnapshotJob job)
+    /// <summary>Frees the old state, and opens the snapshot.</summary>
+    /// <param name="loaded">The snapshot's state if it is already built, or null.</param>
+    public void Begin(LoadSnapshotJob job, KvStore? loaded)
     {
         job.Dropped?.Dispose();
+        if (loaded is not null)
+        {
+            inputs.AddEvent(new SnapshotLoadedEvent(job.Metadata, loaded));
+            return;
+        }
+
         job = job with { Dropped = null };
         Reclaim?.Invoke();
         SnapshotFile? latest = store.Latest;

@@ -17,7 +17,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rat
         {
             using KvReader reader = job.Reader;
             using SnapshotFileWriter writer = store.Create(job.Metadata);
-            reader.WriteSnapshot(writer, new WriteThrottle(rate, WaitUntil, job.Space, nowMs).Progress);
+            reader.WriteSnapshot(writer, new WriteThrottle(rate, WaitUntil, job.Space, nowMs).Progress, keepsCompression: true);
 
             // Syncing the file may be slow, so first dispose of the reader, which keeps old key versions in memory.
             reader.Dispose();

@@ -48,6 +48,9 @@ internal sealed class SnapshotScheduler : LoopComponent
     private long _nextCheckMs;
     private (long Bytes, long UntilMs) _incoming;
     private long _latestBytes;
+
+    // The size of the state in the newest snapshot; null if that snapshot was loaded or received.
+    private long? _savedStateBytes;
     private long _notBeforeMs = long.MinValue;
     private long? _dueSinceMs;
     private bool _isLatestDamaged;
@@ -88,13 +91,16 @@ internal sealed class SnapshotScheduler : LoopComponent
     private long StaggerMs => _applier.Store?.SnapshotBytes * 1000 / _context.Options.SnapshotBytesPerSecond is >= MinStaggerMs and long durationMs
         ? durationMs * Math.Max(0, _context.Core.AppliedConfiguration.AllVoterIds.IndexOf(_context.Self)) : 0;
 
+    /// <summary>The approximate size of the newest snapshot with its values decompressed. The work of writing a snapshot depends on this size.</summary>
+    private long LatestStateBytes => Math.Max(_latestBytes, _savedStateBytes ?? _applier.Store?.InitialSnapshotBytes ?? 0);
+
     private bool IsSlowToReplay => _applier.Store is { } store
         && store.Steps - _savedSteps > Math.Max(_context.Options.SnapshotSteps, store.VersionCount / 2) * (_context.NowMs < _burstEndMs ? BurstFactor : 1);
 
     /// <summary>True if a new snapshot would be less than half the size of the latest snapshot. A smaller snapshot may fit on a follower that is short of disk
     /// space.</summary>
-    private bool IsMuchSmallerNow => _applier.Store is { } store && store.SnapshotBytes < _latestBytes / 2 && _applier.Last.Index > LatestIndex && KnowsMembers
-        && _context.NowMs >= _notBeforeMs;
+    private bool IsMuchSmallerNow => _applier.Store is { } store && store.SnapshotBytes < LatestStateBytes / 2 && _applier.Last.Index > LatestIndex
+        && KnowsMembers && _context.NowMs >= _notBeforeMs;
 
     /// <summary>True if the state has shrunk by more than an eighth since the last snapshot attempt, so a retry need not wait.</summary>
     private bool HasShrunk => _applier.Store is { } store && store.SnapshotBytes < _triedBytes - (_triedBytes / 8);
@@ -185,12 +191,12 @@ internal sealed class SnapshotScheduler : LoopComponent
         if (replaces || metadata.LastIncluded.Index > LatestIndex)
         {
             LatestIndex = metadata.LastIncluded.Index;
-            _latestBytes = metadata.LengthBytes;
+            (_latestBytes, _savedStateBytes) = (metadata.LengthBytes, null);
             _isLatestDamaged = false;
         }
     }
 
-    private bool IsLogLong(int factor) => _log.LengthBytes / factor > Math.Max(_context.Options.SnapshotLogBytes, _latestBytes);
+    private bool IsLogLong(int factor) => _log.LengthBytes / factor > Math.Max(_context.Options.SnapshotLogBytes, LatestStateBytes);
 
     private void Handle(SnapshotSavedEvent saved)
     {
@@ -204,6 +210,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
 
         RecordLatest(saved.Metadata);
+        _savedStateBytes = _triedBytes;
         _retention.Purge(LatestIndex);
     }
 

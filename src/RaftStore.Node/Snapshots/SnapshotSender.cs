@@ -10,9 +10,6 @@ namespace RaftStore.Node.Snapshots;
 /// resent.</remarks>
 internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, int chunkBytes, long nowMs)
 {
-    /// <summary>Chunks in flight: enough to keep the follower's disk busy during a round trip.</summary>
-    private const int WindowChunks = 4;
-
     /// <summary>The sender probes a follower that has not responded for this long. A probe costs a few hundred bytes.</summary>
     private const long ProbeMs = 200;
 
@@ -45,6 +42,9 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     private bool _isResent;
     private bool _isLost;
     private bool _isChecking;
+
+    /// <summary>Chunks in flight. Half a MiB fills a link of 4 Gbit/s with a round trip of 1 ms. Earlier releases queue no more than eight chunks.</summary>
+    public int WindowChunks { get; init; } = 8;
 
     public NodeId Peer { get; } = peer;
 

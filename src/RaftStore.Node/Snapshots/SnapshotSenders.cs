@@ -6,10 +6,13 @@ namespace RaftStore.Node.Snapshots;
 
 /// <summary>All snapshots that this leader is sending. The followers take turns, one chunk each. Read replicas have the lowest priority: they get a chunk only
 /// if no other member is ready for one. Snapshot thread only.</summary>
+/// <remarks>A chunk counts towards the rate limit only if writes are waiting for their commit. Otherwise the transfer is as fast as the disks and the link
+/// allow. If the transfer slows the writes down, they wait for a larger share of the time, and more chunks count.</remarks>
 internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, SnapshotRateLimiter rate, InputQueue inputs)
 {
     private readonly List<SnapshotSender> _sends = [];
     private int _turn;
+    private bool _areWritesWaiting;
 
     /// <summary>True if a chunk can be sent now.</summary>
     public bool CanSend(long nowMs) => rate.IsOpen(nowMs) && _sends.Exists(send => send.CanSend);
@@ -27,8 +30,9 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         _sends.Add(new SnapshotSender(job.Peer, job.Term, file, options.SnapshotChunkBytes, nowMs) { IsForReadReplica = job.IsForReadReplica });
     }
 
-    public void Handle(InstallSnapshotResponse response, long nowMs)
+    public void Handle(ChunkAckJob job, long nowMs)
     {
+        (InstallSnapshotResponse response, _areWritesWaiting) = job;
         int index = _sends.FindIndex(send => send.Peer == response.From && send.File.Metadata.LastIncluded == response.LastIncluded);
         if (index < 0)
         {
@@ -134,7 +138,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         long offset = send.NextOffset;
         FrameEnvelope envelope = new(options.Cluster, options.Raft.Id, send.Peer, send.Term);
         PeerFrame frame = SnapshotChunkCodec.Encode(envelope, send.Metadata, offset, bytes, target => Read(send.File, offset, target));
-        rate.Spend(bytes, nowMs);
+        rate.Spend(_areWritesWaiting ? bytes : 0, nowMs);
         send.Sent(bytes, nowMs);
         inputs.AddEvent(new ChunkReadyEvent(send.Peer, send.Term, frame, send.Progress));
     }

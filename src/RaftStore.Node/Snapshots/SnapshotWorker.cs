@@ -7,8 +7,9 @@ namespace RaftStore.Node.Snapshots;
 /// its own thread in production; in a simulation, the simulator calls the worker.</summary>
 public sealed class SnapshotWorker
 {
-    /// <summary>Maximum number of chunks that may wait to be written. Chunks beyond the limit are dropped, and the sender resends them.</summary>
-    internal const int MaxChunks = 8;
+    /// <summary>Maximum number of chunks that may wait to be written. Chunks beyond the limit are dropped, and the sender resends them. The limit
+    /// leaves room for probes behind the sender's window.</summary>
+    internal const int MaxChunks = 16;
 
     /// <summary>How many chunks of a file are checked or loaded in one step. A step takes a few milliseconds, so that other jobs do not wait long.</summary>
     private const int PieceChunks = 16;
@@ -19,6 +20,7 @@ public sealed class SnapshotWorker
     private readonly SnapshotSaver _saver;
     private readonly SnapshotSenders _senders;
     private readonly SnapshotReceiver _receiver;
+    private readonly SnapshotPreloader _preloader;
     private readonly SnapshotLoader _loader;
     private readonly QuarantineMarker _quarantine;
     private int _waitingChunks;
@@ -28,7 +30,7 @@ public sealed class SnapshotWorker
     // True if the last run left work that can continue without new input. Other threads read this field under the lock.
     private bool _hasJob;
 
-    internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMarker quarantine, InputQueue inputs)
+    internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMarker quarantine, InputQueue inputs, bool isStateEmpty)
     {
         _quarantine = quarantine;
         _inputs = inputs;
@@ -36,7 +38,8 @@ public sealed class SnapshotWorker
         _saver = new SnapshotSaver(store, rate);
         _senders = new SnapshotSenders(options, store, rate, inputs);
         int pieceBytes = PieceChunks * options.SnapshotChunkBytes;
-        _receiver = new SnapshotReceiver(store, pieceBytes, inputs);
+        _preloader = new SnapshotPreloader(store, pieceBytes, isStateEmpty);
+        _receiver = new SnapshotReceiver(store, pieceBytes, inputs, _preloader);
         _loader = new SnapshotLoader(store, pieceBytes, inputs);
     }
 
@@ -122,7 +125,7 @@ public sealed class SnapshotWorker
 
         lock (_gate)
         {
-            _hasJob = _receiver.CanCheck || _loader.IsInProgress || _senders.CanSend(nowMs);
+            _hasJob = _receiver.CanCheck || _preloader.CanRead || _loader.IsInProgress || _senders.CanSend(nowMs);
         }
 
         return worked;
@@ -179,6 +182,12 @@ public sealed class SnapshotWorker
             return true;
         }
 
+        if (_preloader.CanRead)
+        {
+            _preloader.ReadNext();
+            return true;
+        }
+
         if (!_receiver.CanCheck)
         {
             return false;
@@ -206,7 +215,7 @@ public sealed class SnapshotWorker
                 _senders.Begin(send, nowMs);
                 break;
             case ChunkAckJob response:
-                _senders.Handle(response.Response, nowMs);
+                _senders.Handle(response, nowMs);
                 break;
             case ResendChunksJob resend:
                 _senders.Resend(resend.Peer, nowMs);
@@ -221,11 +230,13 @@ public sealed class SnapshotWorker
                 _receiver.Handle(receive);
                 break;
             case LoadSnapshotJob load:
-                _receiver.Decided();
-                _loader.Begin(load);
+                _loader.Begin(load, _receiver.Decided());
                 break;
             case SkipSnapshotLoadJob:
-                _receiver.Decided();
+                _receiver.Decided()?.Dispose();
+                break;
+            case StopPreloadingJob:
+                _receiver.StopPreloading();
                 break;
             case MarkQuarantineJob mark:
                 _inputs.AddEvent(new QuarantineMarkedEvent(TryMark(mark.Note)));

@@ -15,7 +15,7 @@ namespace RaftStore.Simulation.Faults;
 internal static class SnapshotCorruptor
 {
     /// <summary>Rewrites the newest snapshot in a data directory that is not in use.</summary>
-    /// <returns>The changed version; null if there is no snapshot, or if it lacks the key <c>Workload.LastingKey</c>.</returns>
+    /// <returns>The changed version; null if there is no snapshot, or if it lacks an uncompressed value of <c>Workload.LastingKey</c>.</returns>
     public static CorruptKeyVersion? Rewrite(IFileSystem files, string dataPath)
     {
         using DataDirectory directory = DataDirectory.Open(files, dataPath);
@@ -58,7 +58,7 @@ internal static class SnapshotCorruptor
     private static CorruptKeyVersion? Alter(byte[] content)
     {
         List<SnapshotValueLocation> places = [.. PlacesIn(content)];
-        if (places.Find(place => place.KeyText == Workload.LastingKey) is not { } chosen)
+        if (places.Find(place => place.KeyText == Workload.LastingKey && !place.IsCompressed) is not { } chosen)
         {
             return null;
         }
@@ -68,7 +68,7 @@ internal static class SnapshotCorruptor
         foreach (SnapshotValueLocation place in places)
         {
             byte[] keyAndValue = [.. place.Key.Span, .. content.AsSpan(place.ValueOffset, place.ValueBytes)];
-            totals.Add(new KvItemSpan(keyAndValue, place.Key.Length, place.Stamp), replacedBytes: 0);
+            totals.Add(new KvItemSpan(keyAndValue, place.Key.Length, place.Stamp, place.IsCompressed), replacedBytes: 0);
         }
 
         StateSummary header = SnapshotFormat.ReadHeader(content, out int tables, out _);
@@ -88,7 +88,8 @@ internal static class SnapshotCorruptor
             for (int i = 0; i < versions; i++)
             {
                 VersionMetadata stamp = SnapshotFormat.ReadVersionHeader(content.AsSpan(offset), out int valueBytes);
-                yield return new SnapshotValueLocation(key, stamp, offset + SnapshotFormat.HeaderBytesOf(stamp), valueBytes);
+                yield return new SnapshotValueLocation(key, stamp, offset + SnapshotFormat.HeaderBytesOf(stamp), valueBytes,
+                    SnapshotFormat.IsCompressed(content.AsSpan(offset)));
                 offset += SnapshotFormat.HeaderBytesOf(stamp) + valueBytes;
             }
         }
@@ -112,7 +113,7 @@ internal static class SnapshotCorruptor
         return offset;
     }
 
-    private sealed record SnapshotValueLocation(ReadOnlyMemory<byte> Key, VersionMetadata Stamp, int ValueOffset, int ValueBytes)
+    private sealed record SnapshotValueLocation(ReadOnlyMemory<byte> Key, VersionMetadata Stamp, int ValueOffset, int ValueBytes, bool IsCompressed)
     {
         public string KeyText => Encoding.ASCII.GetString(Key.Span);
     }

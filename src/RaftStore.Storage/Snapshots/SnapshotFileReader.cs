@@ -6,17 +6,18 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Snapshots;
 
 /// <summary>Reads a snapshot's content from start to end. Not thread-safe.</summary>
+/// <remarks>Checksums cover every byte of the file. The SHA-256 is checked only in a backup. A node checks its own snapshots against their state hash, which
+/// covers the same content and is many times faster (ADR 45).</remarks>
 public sealed class SnapshotFileReader : IDisposable
 {
     private readonly IReadableFile _file;
     private readonly string _path;
     private readonly Action? _onClose;
     private readonly Action? _onVerified;
-    private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-    private readonly byte[] _expectedHash = new byte[SnapshotFormat.HashBytes];
+    private readonly IncrementalHash? _hash;
     private readonly byte[] _block = ArrayPool<byte>.Shared.Rent(SnapshotFormat.BlockHeaderBytes + SnapshotFormat.MaxBlockBytes);
     private readonly long _trailerStart;
-    private readonly long _expectedBlocks;
+    private readonly long _headerEnd;
     private long _offset;
     private long _blocks;
     private uint _chain;
@@ -25,23 +26,29 @@ public sealed class SnapshotFileReader : IDisposable
     /// <summary>Checks the header and the trailer.</summary>
     /// <param name="file">The reader takes ownership of the file, even if the constructor throws.</param>
     /// <param name="path">The file's path, for messages.</param>
-    /// <param name="cluster">The cluster that the snapshot must belong to; null for any.</param>
+    /// <param name="cluster">The cluster that the snapshot must belong to; null for a backup, which may belong to any.</param>
     /// <param name="onClose">Called once, when the file is closed.</param>
     /// <param name="onVerified">Called after the whole file has been read and its checksums match.</param>
-    internal SnapshotFileReader(IReadableFile file, string path, ClusterId? cluster, Action? onClose = null, Action? onVerified = null)
+    /// <param name="finalBytes">The length that a growing file will have; its trailer is checked after the last block. Null for a complete file.</param>
+    internal SnapshotFileReader(IReadableFile file, string path, ClusterId? cluster, Action? onClose = null, Action? onVerified = null, long? finalBytes = null)
     {
+        _hash = cluster is null ? IncrementalHash.CreateHash(HashAlgorithmName.SHA256) : null;
         _file = file;
         _path = path;
         _onClose = onClose;
         _onVerified = onVerified;
         try
         {
-            (long start, long end) = EmbeddedSnapshot.Find(file);
+            (long start, long end) = finalBytes is { } length ? (0, length) : EmbeddedSnapshot.Find(file);
             Metadata = SnapshotFormat.ReadHeader(file, start, path, cluster, out ClusterId found, out int headerBytes, out _chain);
             Cluster = found;
-            _offset = start + headerBytes;
-            (_expectedBlocks, _) = SnapshotFormat.ReadTrailer(file, end, path, _offset, _expectedHash);
+            _offset = _headerEnd = start + headerBytes;
             _trailerStart = end - SnapshotFormat.TrailerBytes;
+            if (finalBytes is null)
+            {
+                _ = SnapshotFormat.ReadTrailer(file, end, path, _headerEnd, stackalloc byte[SnapshotFormat.HashBytes]);
+            }
+
             HashHeader(start, headerBytes);
         }
         catch
@@ -64,7 +71,10 @@ public sealed class SnapshotFileReader : IDisposable
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
     public static SnapshotFileReader OpenBackup(IReadableFile file, string path) => new(file, path, cluster: null);
 
-    /// <summary>Reads and verifies the next block of content. At the end, verifies the whole file's checksum and returns an empty block. The returned memory is
+    /// <summary>True if the next block lies within the first <paramref name="heldBytes"/> of a growing file, whatever the block's length.</summary>
+    public bool CanReadBlock(long heldBytes) => heldBytes - _offset >= SnapshotFormat.BlockHeaderBytes + SnapshotFormat.MaxBlockBytes;
+
+    /// <summary>Reads and verifies the next block of content. At the end, verifies the file's trailer and returns an empty block. The returned memory is
     /// valid until the next call of any method.</summary>
     /// <exception cref="DataDirectoryException">The file is damaged; the message gives its name and the offset.</exception>
     public ReadOnlyMemory<byte> ReadBlock()
@@ -91,7 +101,7 @@ public sealed class SnapshotFileReader : IDisposable
             throw SnapshotFormat.Damaged(_path, _offset, $"the checksum of block {_blocks} does not match");
         }
 
-        _hash.AppendData(_block, 0, SnapshotFormat.BlockHeaderBytes + content.Length);
+        _hash?.AppendData(_block, 0, SnapshotFormat.BlockHeaderBytes + content.Length);
         _chain = crc;
         _offset += SnapshotFormat.BlockHeaderBytes + content.Length;
         _blocks++;
@@ -105,7 +115,7 @@ public sealed class SnapshotFileReader : IDisposable
         {
             _closed = true;
             _file.Dispose();
-            _hash.Dispose();
+            _hash?.Dispose();
             ArrayPool<byte>.Shared.Return(_block);
             _onClose?.Invoke();
         }
@@ -113,7 +123,7 @@ public sealed class SnapshotFileReader : IDisposable
 
     private void HashHeader(long start, int headerBytes)
     {
-        for (int done = 0; done < headerBytes;)
+        for (int done = 0; _hash is not null && done < headerBytes;)
         {
             int count = _file.Read(start + done, _block.AsSpan(0, Math.Min(_block.Length, headerBytes - done)));
             if (count == 0)
@@ -128,14 +138,14 @@ public sealed class SnapshotFileReader : IDisposable
 
     private void CheckEnd()
     {
-        if (_blocks != _expectedBlocks)
+        Span<byte> expectedHash = stackalloc byte[SnapshotFormat.HashBytes];
+        (long expectedBlocks, _) = SnapshotFormat.ReadTrailer(_file, _trailerStart + SnapshotFormat.TrailerBytes, _path, _headerEnd, expectedHash);
+        if (_blocks != expectedBlocks)
         {
-            throw SnapshotFormat.Damaged(_path, _trailerStart + 8, $"it has {_blocks} blocks, but claims {_expectedBlocks}");
+            throw SnapshotFormat.Damaged(_path, _trailerStart + 8, $"it has {_blocks} blocks, but claims {expectedBlocks}");
         }
 
-        Span<byte> hash = stackalloc byte[SnapshotFormat.HashBytes];
-        _ = _hash.GetCurrentHash(hash);
-        if (!hash.SequenceEqual(_expectedHash))
+        if (_hash is not null && !expectedHash.SequenceEqual(_hash.GetCurrentHash()))
         {
             throw SnapshotFormat.Damaged(_path, _trailerStart + 24, "the checksum of the whole file does not match");
         }

@@ -4,7 +4,7 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Snapshots;
 
 /// <summary>Appends the chunks of another node's snapshot to a temporary file, in order. Chunks may arrive twice or from several leaders. Mixing chunks from
-/// several leaders is safe, because the whole file's checksum is verified at the end.</summary>
+/// several leaders is safe, because the file's chain of checksums is verified before it is used.</summary>
 internal sealed class SnapshotReceiver : IDisposable
 {
     internal const string Name = "received" + DurableFiles.TemporarySuffix;

@@ -168,26 +168,36 @@ public sealed class SnapshotStore
     /// received again.</exception>
     public SnapshotFileReader OpenReceived(SnapshotMetadata metadata)
     {
-        SnapshotReceiver receiver = CompletedReceiver(metadata);
-        string path = PathOf(SnapshotReceiver.Name);
+        _ = CompletedReceiver(metadata);
         try
         {
-            SnapshotFileReader reader = new(_files.Open(path, FileOpenMode.Read), path, _cluster, onClose: null, onVerified: () => receiver.IsVerified = true);
-            if (SnapshotFormat.EncodeHeader(_cluster, reader.Metadata).AsSpan().SequenceEqual(SnapshotFormat.EncodeHeader(_cluster, metadata)))
-            {
-                return reader;
-            }
-
-            reader.Dispose();
-            throw new DataDirectoryException(path, 0,
-                $"the received snapshot is of entry {reader.Metadata.LastIncluded}, not of {metadata.LastIncluded} with the announced "
-                + $"configuration");
+            return OpenReceiving(metadata);
         }
         catch
         {
             DropReceived();
             throw;
         }
+    }
+
+    /// <summary>Like <see cref="OpenReceived"/>, but the file may still be growing: see <see cref="SnapshotFileReader.CanReadBlock"/>. If the file is dropped
+    /// meanwhile, the reader cannot verify its successor.</summary>
+    /// <exception cref="DataDirectoryException">The file's header is incomplete or damaged, or it is not the expected snapshot. The file is kept.</exception>
+    public SnapshotFileReader OpenReceiving(SnapshotMetadata metadata)
+    {
+        Invariant.Check(_receiver?.IsFor(metadata) == true, $"snapshot {metadata.LastIncluded} is not being received");
+        SnapshotReceiver receiver = _receiver!;
+        string path = PathOf(SnapshotReceiver.Name);
+        SnapshotFileReader reader = new(_files.Open(path, FileOpenMode.Read), path, _cluster, onClose: null, onVerified: () => receiver.IsVerified = true,
+            finalBytes: receiver.HeldBytes < metadata.LengthBytes ? metadata.LengthBytes : null);
+        if (SnapshotFormat.EncodeHeader(_cluster, reader.Metadata).AsSpan().SequenceEqual(SnapshotFormat.EncodeHeader(_cluster, metadata)))
+        {
+            return reader;
+        }
+
+        reader.Dispose();
+        throw new DataDirectoryException(path, 0,
+            $"the received snapshot is of entry {reader.Metadata.LastIncluded}, not of {metadata.LastIncluded} with the announced configuration");
     }
 
     /// <summary>Makes a received file durable under its final name. The caller must first read the file to the end with <see cref="OpenReceived"/>, and close

@@ -1,5 +1,6 @@
 using RaftStore.Node.Codec;
 using RaftStore.Node.Tests.Harness;
+using RaftStore.Node.Tests.Snapshots;
 
 namespace RaftStore.Node.Tests.Corruption;
 
@@ -354,7 +355,7 @@ public sealed class StateRepairTests
         cluster.Await(cluster.Write(cluster.Leader, "a", "1"));
         for (int i = 0; i < largeValues; i++)
         {
-            cluster.Await(cluster.Write(cluster.Leader, $"large{i}", new string((char)('a' + i), 20_000)));
+            cluster.Await(cluster.Write(cluster.Leader, $"large{i}", NodeSnapshotTests.ValueOf(i, 20_000)));
         }
 
         Tampering.Quarantine(cluster, wrong);

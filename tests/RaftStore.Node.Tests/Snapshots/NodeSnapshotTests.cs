@@ -1,6 +1,7 @@
 using RaftStore.Kv;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
+using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Tests.Snapshots;
 
@@ -48,6 +49,21 @@ public sealed class NodeSnapshotTests
 
         long logged = 500 * 4096;
         Assert.InRange(node.Replica.Counters.SnapshotsTaken, 2, logged / (128 << 10) / 2);
+    }
+
+    [Fact]
+    public void Snapshot_OfCompressedValues_IsShortButNotTakenMoreOften()
+    {
+        TestCluster cluster = new(1, options => Small(options), segmentBytes: 64 << 10);
+        TestNode node = cluster.RunUntilLeader();
+        for (int i = 0; i < 400; i++)
+        {
+            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, $"k{i}", new string('x', 4096))).Certainty);
+        }
+
+        // The state doubles between two snapshots. Going by the files' lengths, there would be a dozen.
+        Assert.InRange(node.Replica.Counters.SnapshotsTaken, 3, 5);
+        Assert.InRange(SnapshotStore.OpenReadOnly(node.Disk, "data/snapshots", TestCluster.ClusterId).Latest!.Metadata.LengthBytes, 1, 64 << 10);
     }
 
     [Fact]
@@ -306,7 +322,7 @@ public sealed class NodeSnapshotTests
         node.Kill();
         node.Start();
         cluster.RunUntilLeader();
-        Assert.Equal(new string('a', 4096), TestCluster.Get(node, "k0"));
+        Assert.Equal(ValueOf(0, 4096), TestCluster.Get(node, "k0"));
         Fill(cluster, node, 100, prefix: "more");
         Assert.True(node.Replica.Counters.SnapshotsTaken > 0);
     }
@@ -378,12 +394,15 @@ public sealed class NodeSnapshotTests
     {
         for (int i = 0; i < count; i++)
         {
-            ValueTask<WriteOutcome> write = cluster.Write(node, $"{prefix}{i % keys}", new string((char)('a' + (i % 26)), valueBytes));
+            ValueTask<WriteOutcome> write = cluster.Write(node, $"{prefix}{i % keys}", ValueOf(i, valueBytes));
             Assert.Equal(WriteCertainty.Applied, cluster.Await(write).Certainty);
         }
     }
 
-    private static NodeOptions Small(NodeOptions options) => new()
+    /// <summary>A value that does not compress, so that a snapshot is as long as its values.</summary>
+    internal static string ValueOf(int seed, int valueBytes) => new(new Random(seed).GetItems<char>("abcdefghijklmnopqrstuvwxyz", valueBytes));
+
+    internal static NodeOptions Small(NodeOptions options) => new()
     {
         Cluster = options.Cluster,
         Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, CatchUpBytes = 64 << 10 },

@@ -1,0 +1,130 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Snapshots;
+using RaftStore.Kv.Store;
+using RaftStore.Kv.Tests.Support;
+using static RaftStore.Kv.Tests.Support.SnapshotBytes;
+
+namespace RaftStore.Kv.Tests.Snapshots;
+
+/// <summary>Snapshots that keep values as they are in memory.</summary>
+public sealed class CompressedSnapshotTests
+{
+    // A value of 400 times "x": its length, a literal, a match of 394 bytes, and five literals.
+    private const string GoldenValue = "90010000" + "1F78" + "0100" + "FF78" + "507878787878";
+
+    [Fact]
+    public void WriteSnapshot_CompressedValue_HasGoldenBytes()
+    {
+        string hex = Convert.ToHexString(WriteCompressed(OneValue(RulesVersion.V8)));
+
+        // The length with bit 30, and the ordinal.
+        Assert.EndsWith("10000040" + "00000000" + GoldenValue, hex, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Load_MixedValuesWithHistory_ReturnsSameStore()
+    {
+        KvStore store = new();
+        Random random = new(1);
+        for (int index = 1; index <= 60; index++)
+        {
+            byte[] key = Bytes.Numbered("k", random.Next(10));
+            byte[] value = [.. Bytes.Random(random, 0, 600), .. new byte[index == 60 ? 64_000 : random.Next(3) * 500]];
+            store.Apply(index, index, index % 7 == 0 ? DeleteCommand.Encode(key) : PutCommand.Encode(key, value));
+        }
+
+        store.Publish();
+        byte[] compressed = WriteCompressed(store);
+        KvStore loaded = Load(compressed);
+
+        AssertSame(store.Current, loaded.Current);
+        Assert.Equal(store.MemoryBytes, loaded.MemoryBytes);
+        Assert.Equal(Write(store.Current), Write(loaded.Current));
+        Assert.InRange(compressed.Length, 1, Write(store.Current).Length / 3);
+    }
+
+    // A build without these rules must be able to read the snapshot until the upgrade is finalized.
+    [Fact]
+    public void Snapshot_EarlierRules_HasNoCompressedValue()
+    {
+        KvStore store = OneValue(RulesVersion.V7);
+        byte[] plain = Write(store.Current);
+        Assert.Equal(plain, WriteCompressed(store));
+
+        byte[] forged = [.. plain[..^408], .. Convert.FromHexString("10000040" + "00000000" + GoldenValue)];
+        Assert.Contains("compressed", Assert.Throws<FormatException>(() => Load(forged)).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Load_AnyBitChanged_IsRefusedOrHarmless()
+    {
+        KvStore store = OneValue(RulesVersion.V8);
+        byte[] bytes = WriteCompressed(store);
+        int refused = 0;
+        for (int bit = 8 * (bytes.Length - 24); bit < 8 * bytes.Length; bit++)
+        {
+            byte[] changed = [.. bytes];
+            changed[bit / 8] ^= (byte)(1 << (bit % 8));
+            if (Record.Exception(() => Load(changed)) is { } failure)
+            {
+                Assert.IsType<FormatException>(failure);
+                refused++;
+                continue;
+            }
+
+            // The last token of an LZ4 block has unused bits.
+            AssertSame(store.Current, Load(changed).Current);
+        }
+
+        Assert.InRange(refused, (8 * 24) - 4, 8 * 24);
+    }
+
+    [Theory]
+    [InlineData(-1)]
+    [InlineData(0)]
+    [InlineData(65_537)]
+    [InlineData(int.MaxValue)]
+    public void Load_ImpossibleOriginalLength_IsRefused(int length)
+    {
+        byte[] bytes = WriteCompressed(OneValue(RulesVersion.V8));
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(bytes.Length - (GoldenValue.Length / 2)), length);
+
+        Assert.Throws<FormatException>(() => new KvSnapshotLoader(checksOnly: true).Add(bytes));
+    }
+
+    [Fact]
+    public void Abandon_BeforeOrAfterTheStoreIsTaken_EndsOnlyTheLoader()
+    {
+        KvStore store = OneValue(RulesVersion.V8);
+        (KvSnapshotLoader early, KvSnapshotLoader late) = (new(), new());
+        early.Add(WriteCompressed(store));
+        late.Add(WriteCompressed(store));
+        KvStore loaded = KvStore.FromSnapshot(late);
+
+        early.Abandon();
+        late.Abandon();
+
+        Assert.Throws<FormatException>(() => KvStore.FromSnapshot(early));
+        AssertSame(store.Current, loaded.Current);
+    }
+
+    private static KvStore OneValue(RulesVersion rules)
+    {
+        KvStore store = new();
+        store.State.Rules = rules;
+        store.Apply(1, 0, PutCommand.Encode("k"u8, Bytes.Of(new string('x', 400))));
+        store.Publish();
+        return store;
+    }
+
+    private static byte[] WriteCompressed(KvStore store)
+    {
+        ArrayBufferWriter<byte> target = new();
+        using KvReader reader = store.OpenReader()!;
+        reader.WriteSnapshot(target, keepsCompression: true);
+        return target.WrittenSpan.ToArray();
+    }
+}
