@@ -171,6 +171,7 @@ public static class CoveragePoints
 
     private static readonly string[] OfModel =
     [
+        "checkpoint of a lease applied to the model",
         "response compared with the model",
         "history had a key that expired",
         "history had several changes in one revision",
@@ -235,6 +236,21 @@ public static class CoveragePoints
         "second process of a member refused",
     ];
 
+    private static readonly string[] OfLeases =
+    [
+        "all machines with renewed leases lost power at once",
+        "idle lease checkpointed",
+        "inherited lease checkpointed",
+        "leader of abandoned leases lasted less than a second",
+        "lease renewed in memory on the leader",
+        "lease renewed in memory through a follower",
+        "lease renewed in the log",
+        "remaining time of a lease came from the leader",
+        "renewal in memory fell back to the log",
+        "renewal refused after a revocation",
+        "renewal went to the log while its checkpoint was in flight",
+    ];
+
     /// <summary>The coverage points that a batch of runs with backups must reach.</summary>
     public static IReadOnlyList<string> OfBackups { get; } =
     [
@@ -258,5 +274,5 @@ public static class CoveragePoints
     /// <summary>The coverage points that a batch of runs must reach. If the batch misses a coverage point, fault injection is not working as
     /// intended.</summary>
     public static IReadOnlyList<string> Expected { get; } =
-        [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModel, .. OfFairQueuing, .. OfServices, .. OfDeployments];
+        [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModel, .. OfFairQueuing, .. OfServices, .. OfDeployments, .. OfLeases];
 }

@@ -1,6 +1,7 @@
 using RaftStore.Simulation.Archiving;
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Deployment;
+using RaftStore.Simulation.Leases;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
 
@@ -49,11 +50,15 @@ public static class Simulator
                 DeploymentRun deployment = new(seed, listener);
                 last = deployment;
                 deployment.Run(2 * faultyMs);
-                world.Trace.Print($"the second cluster's trace has the hash {deployment.Trace.Hash}");
-                foreach ((string point, long times) in deployment.Coverage.Hits)
-                {
-                    world.Coverage.Hit(point, times);
-                }
+                Merge(deployment, into: world);
+            }
+
+            if (profile.HasLeaseRun)
+            {
+                LeaseRun leases = new(seed, listener);
+                last = leases;
+                leases.Run();
+                Merge(leases, into: world);
             }
         }
         catch (Exception exception)
@@ -85,6 +90,15 @@ public static class Simulator
         }
 
         return new(seed, world.Trace.Hash, world.Profile, new WorkloadCounts(), world.Coverage.Hits, world.Events.NowMs, failure) { BrokenRule = broken };
+    }
+
+    private static void Merge(SimulatedWorld second, SimulatedWorld into)
+    {
+        into.Trace.Print($"the second cluster's trace has the hash {second.Trace.Hash}");
+        foreach ((string point, long times) in second.Coverage.Hits)
+        {
+            into.Coverage.Hit(point, times);
+        }
     }
 
     private static string Describe(SimulatedWorld world, string broken, Exception exception)

@@ -91,16 +91,19 @@ public sealed record FaultProfile
     /// <summary>Whether a second cluster follows, whose operator clones machines, rolls disks back and swaps addresses.</summary>
     public bool HasOperatorMistakes { get; init; }
 
+    /// <summary>Whether a second cluster follows, whose clients only hold leases while its leader keeps changing.</summary>
+    public bool HasLeaseRun { get; init; }
+
     /// <summary>False if only clients and slow disks may disturb the cluster.</summary>
     internal bool HasMachineFaults => Services?.HasMachineFaults != false;
 
     /// <summary>The fault profile of a seed. One seed in seven runs the services, and another has lasting faults. One in five has an operator's
-    /// mistakes.</summary>
+    /// mistakes, and one in ten has a run for leases.</summary>
     public static FaultProfile Of(ulong seed)
     {
         FaultProfile profile = seed % 28 is 7 or 8 or 11 or 26 ? ServiceProfile.AddTo(Draw(seed), seed)
             : Draw(seed) with { HasLastingFaults = seed % 28 is 9 or 18 or 22 or 27 };
-        return profile with { HasOperatorMistakes = seed % 5 == 3 };
+        return profile with { HasOperatorMistakes = seed % 5 == 3, HasLeaseRun = seed % 10 == 4 };
     }
 
     /// <summary>The fault profile of a seed, for a run without services.</summary>

@@ -45,7 +45,8 @@ internal sealed class MachineWorkers
             _isLogScheduled = true;
             bool stalls = _diskTimes.PerMille(_world.Profile.DiskStallPerMille) && !_world.IsHealed;
             _world.Coverage.Hit("disk stalled", stalls ? 1 : 0);
-            _machine.Schedule(stalls ? _diskTimes.Between(10_000, MaxStallUs) : _diskTimes.Between(80, 2_000), _runLog);
+            long delayUs = stalls ? _diskTimes.Between(10_000, MaxStallUs) : _diskTimes.Between(80, 2_000);
+            _machine.Schedule(Math.Max(delayUs, _machine.DiskHangsUntilUs - _world.Events.NowUs), _runLog);
         }
 
         if (!_isSnapshotScheduled && _machine.Replica!.SnapshotWorker.HasWork)

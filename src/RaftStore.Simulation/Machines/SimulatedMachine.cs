@@ -89,6 +89,9 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     public SimulatedDisk Disk { get; }
 
+    /// <summary>No new log write completes before this time of the world, in microseconds.</summary>
+    public long DiskHangsUntilUs { get; set; }
+
     /// <summary>How long the machine's event loop is busy applying entries.</summary>
     public ApplyDelay ApplyDelay { get; }
 

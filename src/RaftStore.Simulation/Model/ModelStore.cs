@@ -12,7 +12,13 @@ internal readonly record struct ModelResult(KvStatus Status, long Revision, long
 /// <param name="GraceEndMs">The end of the grace period that the latest new leader gave the lease.</param>
 internal sealed record ModelLease(long Id, long TtlMs, long RenewedMs, bool IsSingleKey, long SettledUpTo = 0, long GraceEndMs = 0)
 {
-    public long EndMs => Math.Max(RenewedMs + TtlMs, GraceEndMs);
+    /// <summary>A grace period lasts at most this many milliseconds, and ends at most this long after the TTL.</summary>
+    public const long MaxGraceMs = 10_000;
+
+    /// <summary>True from a renewal command until the next checkpoint. The lease cannot expire meanwhile.</summary>
+    public bool IsRenewedInMemory { get; init; }
+
+    public long EndMs => IsRenewedInMemory ? long.MaxValue : RenewedMs + TtlMs + Math.Clamp(GraceEndMs - RenewedMs - TtlMs, 0, MaxGraceMs);
 }
 
 /// <summary>A naive store with transactions, leases, sessions, quotas and one lock. The model shares only the decoders with the real store, and supports only
@@ -62,7 +68,8 @@ internal sealed class ModelStore(CoverageCounters coverage)
         _ when CommandLayout.TryRead(command, out DeleteCommand delete) => Delete(KeyRange.Only(delete.Key.ToArray())),
         _ when CommandLayout.TryRead(command, out DeleteRangeCommand delete) => Delete(delete.Range),
         _ when CommandLayout.TryRead(command, out GrantLeaseCommand grant) => Grant(grant),
-        _ when CommandLayout.TryRead(command, out RenewLeasesCommand renew) => Renew(renew.Ids.Single()),
+        _ when CommandLayout.TryRead(command, out RenewLeasesCommand renew) => Renew(renew.Ids.Single(), continuesInMemory: true),
+        _ when CommandLayout.TryRead(command, out CheckpointLeasesCommand checkpoint) => Checkpoint(checkpoint),
         _ when CommandLayout.TryRead(command, out RevokeLeaseCommand revoke) => End(revoke.Id, hasExpired: false),
         _ when CommandLayout.TryRead(command, out ExpireLeasesCommand expire) => Expire(expire),
         _ when CommandLayout.TryRead(command, out AcquireLockCommand acquire) => Acquire(acquire.TtlMs),
@@ -168,15 +175,29 @@ internal sealed class ModelStore(CoverageCounters coverage)
         return _nextLease++;
     }
 
-    private ModelResult Renew(long id)
+    private ModelResult Renew(long id, bool continuesInMemory)
     {
         if (!Leases.TryGetValue(id, out ModelLease? lease))
         {
             return Result(KvStatus.LeaseNotFound);
         }
 
-        Leases[id] = lease with { RenewedMs = Keys.NowMs };
+        Leases[id] = lease with { RenewedMs = Math.Max(lease.RenewedMs, Keys.NowMs), IsRenewedInMemory = lease.IsRenewedInMemory || continuesInMemory };
         return Result(lease: id);
+    }
+
+    private ModelResult Checkpoint(CheckpointLeasesCommand checkpoint)
+    {
+        foreach ((long id, long ageMs) in checkpoint.Leases)
+        {
+            if (Leases.GetValueOrDefault(id) is { IsRenewedInMemory: true } lease)
+            {
+                Leases[id] = lease with { RenewedMs = Math.Max(lease.RenewedMs, Keys.NowMs - ageMs), IsRenewedInMemory = false };
+                coverage.Hit("checkpoint of a lease applied to the model");
+            }
+        }
+
+        return Result();
     }
 
     private ModelResult End(long id, bool hasExpired)
@@ -197,7 +218,8 @@ internal sealed class ModelStore(CoverageCounters coverage)
         if (expire.Term != _expiryTerm && Leases.Count > 0)
         {
             _expiryTerm = expire.Term;
-            Leases.Values.ToList().ForEach(lease => Leases[lease.Id] = lease with { GraceEndMs = Keys.NowMs + Math.Min(lease.TtlMs, 10_000) });
+            Leases.Values.ToList().ForEach(lease => Leases[lease.Id] = lease with { GraceEndMs = Keys.NowMs + Math.Min(lease.TtlMs, ModelLease.MaxGraceMs) });
+            return Result();
         }
 
         long left = Leases.Count + Keys.Live.Count - expire.Work;
@@ -249,7 +271,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
         }
 
         Leases[key.Session] = session with { SettledUpTo = Math.Max(session.SettledUpTo, acknowledged) };
-        Renew(key.Session);
+        Renew(key.Session, continuesInMemory: false);
         return key.Sequence > session.SettledUpTo;
     }
 }

@@ -16,7 +16,7 @@ internal sealed class ReferenceStore(long maxSteps)
     private readonly List<List<WatchedChange>> _changes = [[], []];
 
     /// <summary>Raised after each committed batch.</summary>
-    public event Action? Committed;
+    public event Action<EntryBatch>? Committed;
 
     /// <summary>The state after the last committed entry.</summary>
     public KvView View => Store.Current;
@@ -58,7 +58,7 @@ internal sealed class ReferenceStore(long maxSteps)
             _changes[(int)revision].Add(WatchedChange.Copy(change, withPrevious: true));
             return true;
         });
-        Committed?.Invoke();
+        Committed?.Invoke(batch);
     }
 
     private static long AuthorOf(ReadOnlySpan<byte> command) =>

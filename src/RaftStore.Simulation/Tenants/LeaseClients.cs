@@ -31,7 +31,7 @@ internal sealed class LeaseClients(ClientContext context, ServiceClient client)
 
     public void Start()
     {
-        context.Reference.Committed += CheckPromises;
+        context.Reference.Committed += _ => CheckPromises();
         context.Start(HoldLeasesAsync);
         context.Start(TakeTurnsAsync);
         context.Start(TakeTurnsAsync);
