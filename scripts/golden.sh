@@ -61,6 +61,13 @@ round() {
   call ada POST "/v1/leases/${1}1/keepalive" '{}'
   call ada DELETE "/v1/leases/${1}1"
 
+  # Leases that are renewed in memory. The long one gets its checkpoint from the next leader, and the short one when it is idle.
+  call root POST /v1/leases '{"ttl":"87600h","id":"'"$1"'2"}'
+  call root PUT "/v1/kv/renewed/$1?lease=${1}2" lasting
+  call root POST /v1/leases '{"ttl":"2s","id":"'"$1"'3"}'
+  call root PUT "/v1/kv/renewed/short?lease=${1}3" expires
+  call root POST "/v1/leases/${1}[2-3]/keepalive#[1-2]" '{}'
+
   # A lock with somebody else's key on its lease, released.
   call root POST "/v1/locks/ada/job$1" '{"ttl":"87600h","owner":"root"}' >"$work/lock"
   token=$(field token <"$work/lock")
@@ -113,7 +120,7 @@ round() {
 
   call root PATCH /v1/cluster/settings '{"historyAge":"'"$1"'000h"}'
   call root POST /v1/compact '{"revision":'"$(($(call root GET /v1/status | field revision) - 3))"'}'
-  while call root GET /v1/kv/ttl/short | grep -q expires; do sleep 0.2; done
+  while [[ $(call root GET '/v1/kv/{ttl,renewed}/short') == *expires* ]]; do sleep 0.2; done
 }
 
 # The first round ends up in a snapshot, the second one only in the log.

@@ -46,6 +46,33 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
+    public async Task Lease_RenewedThroughUpgradeAndFinalizing_LivesUntilItIsAbandoned()
+    {
+        await StartAsync(Old, Old, Old);
+        await GrantAsync(id: 1, "1h");
+        foreach (TestNode node in Nodes)
+        {
+            await RestartAsync(node, New);
+            await RenewEverywhereAsync(id: 1);
+            await LeadAsync(node);
+            await RenewEverywhereAsync(id: 1);
+        }
+
+        // The first renewal under the new rules moves the lease to the leader's memory. The next leader inherits it.
+        await KvctlAsync(0, Nodes, "upgrade", "finalize");
+        await RenewEverywhereAsync(id: 1);
+        await RestartAsync(await _cluster.LeaderAsync(), New);
+        await RenewEverywhereAsync(id: 1);
+
+        // On a stalled machine, this lease may end before its renewal.
+        await GrantAsync(id: 2, "2s");
+        await Nodes[0].Http.SendJsonAsync(HttpMethod.Post, "/v1/leases/2/keepalive", "{}");
+        await HoldsAsync("the abandoned lease ends", async () => (await Nodes[0].Http.SendJsonAsync(HttpMethod.Get, "/v1/leases/2", json: null)).Status == 404);
+        await RenewEverywhereAsync(id: 1);
+        await StatesAgreeAsync();
+    }
+
+    [Fact]
     public async Task MixedCluster_BeforeFinalizing_NothingStopsTheOlderBuild()
     {
         // If the newer build led first, the cluster would start with rules that the older one lacks.
@@ -181,6 +208,24 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         // These statuses mean that a node failed, or that a peer refused a frame and the response was lost.
         Assert.DoesNotContain(responses, response => response.Status is 500 or 504);
         await StatesAgreeAsync();
+    }
+
+    // After a timeout, the retry may find that the lease exists.
+    private Task GrantAsync(long id, string ttl) => HoldsAsync($"lease {id} is granted",
+        async () => (await Nodes[0].Http.SendJsonAsync(HttpMethod.Post, "/v1/leases", $$"""{"id":"{{id}}","ttl":"{{ttl}}"}""")).Status is 200 or 201 or 409);
+
+    /// <summary>Renews a lease through every node. It retries only while a node is unavailable.</summary>
+    private async Task RenewEverywhereAsync(long id)
+    {
+        foreach (TestNode node in Nodes)
+        {
+            await HoldsAsync($"{node.Name} renews lease {id}", async () =>
+            {
+                (int status, string body) = await node.Http.SendJsonAsync(HttpMethod.Post, $"/v1/leases/{id}/keepalive", "{}");
+                Assert.True(status is 200 or 503 or 504, body);
+                return status == 200;
+            });
+        }
     }
 
     /// <summary>Waits for a condition, but fails at once if a node has stopped.</summary>
