@@ -9,26 +9,27 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Writes the responses of one connection. When the buffer is full and the server must wait for the client, the connection takes a permit from
 /// <see cref="MemoryBudget.SendBuffers"/>. It is closed only if the client stalls.</summary>
-internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
+internal sealed class ClientPipeWriter : LargeBufferWriter, IDuplexPipe, IEvictable
 {
     /// <summary>The most memory that a waiting connection holds: Kestrel's 64 KiB buffer, 64 KiB for the next write, and other overhead.</summary>
     public const int BufferBytes = 160 << 10;
 
     /// <summary>Bytes are not held back beyond this: three TLS records, which fit into one 64 KiB packet of TCP segmentation offload.</summary>
-    public const int BatchBytes = 48 << 10;
+    private const int BatchBytes = 48 << 10;
 
     private readonly ConnectionContext _connection;
-    private readonly IDuplexPipe _transport;
     private readonly MemoryLimiter _buffers;
     private readonly ClientByteCounter? _meter;
     private ClientId _client;
-    private long _unsent;
-    private long _expected;
+
+    /// <summary>What <see cref="SentBytes"/> will be when the announced bytes are sent.</summary>
+    private long _expectedBytes;
 
     private ClientPipeWriter(ConnectionContext connection, ClientId client, MemoryLimiter buffers, ClientByteCounter? meter, ActiveClientCounter recent)
+        : base(connection.Transport.Output)
     {
-        (_connection, _transport, _client, _buffers, _meter) = (connection, connection.Transport, client, buffers, meter);
-        Input = new ClientPipeReader(_transport.Input, meter, recent);
+        (_connection, _client, _buffers, _meter) = (connection, client, buffers, meter);
+        Input = new ClientPipeReader(connection.Transport.Input, meter, recent);
     }
 
     /// <inheritdoc/>
@@ -42,12 +43,6 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
 
     /// <summary>The total number of bytes sent on the connection.</summary>
     public long SentBytes { get; private set; }
-
-    /// <inheritdoc/>
-    public override bool CanGetUnflushedBytes => _transport.Output.CanGetUnflushedBytes;
-
-    /// <inheritdoc/>
-    public override long UnflushedBytes => _transport.Output.UnflushedBytes;
 
     /// <summary>Inserts a <see cref="ClientPipeWriter"/> between a new connection and Kestrel.</summary>
     /// <returns>A permit that counts against the client's connection limit; null if the client has reached that limit. Dispose of the permit when the
@@ -86,46 +81,23 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
         return permit is not null;
     }
 
-    /// <summary>Announces that at least this many bytes will be written and flushed without a pause. Until then, flushes are combined.</summary>
-    public void Expect(long bytes) => _expected = bytes;
+    /// <summary>Announces that at least this many more bytes will be written and flushed without a pause. Until then, flushes are combined.</summary>
+    public void Expect(long bytes) => _expectedBytes = SentBytes + UnflushedBytes + bytes;
 
     /// <inheritdoc/>
     public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
-        if (_expected > 0 && _unsent < BatchBytes)
+        long unsent = UnflushedBytes;
+        if (SentBytes + unsent < _expectedBytes && unsent < BatchBytes)
         {
             return default;
         }
 
-        _meter?.Sent(_unsent);
-        SentBytes += _unsent;
-        _unsent = 0;
-        ValueTask<FlushResult> sending = _transport.Output.FlushAsync(cancellationToken);
+        _meter?.Sent(unsent);
+        SentBytes += unsent;
+        ValueTask<FlushResult> sending = base.FlushAsync(cancellationToken);
         return sending.IsCompleted ? sending : WaitAsync(sending);
     }
-
-    /// <inheritdoc/>
-    public override Memory<byte> GetMemory(int sizeHint = 0) => _transport.Output.GetMemory(sizeHint);
-
-    /// <inheritdoc/>
-    public override Span<byte> GetSpan(int sizeHint = 0) => _transport.Output.GetSpan(sizeHint);
-
-    /// <inheritdoc/>
-    public override void Advance(int bytes)
-    {
-        _unsent += bytes;
-        _expected -= bytes;
-        _transport.Output.Advance(bytes);
-    }
-
-    /// <inheritdoc/>
-    public override void CancelPendingFlush() => _transport.Output.CancelPendingFlush();
-
-    /// <inheritdoc/>
-    public override void Complete(Exception? exception = null) => _transport.Output.Complete(exception);
-
-    /// <inheritdoc/>
-    public override ValueTask CompleteAsync(Exception? exception = null) => _transport.Output.CompleteAsync(exception);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<FlushResult> WaitAsync(ValueTask<FlushResult> sending)
