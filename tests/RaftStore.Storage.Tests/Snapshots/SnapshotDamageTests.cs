@@ -44,6 +44,20 @@ public sealed class SnapshotDamageTests
     }
 
     [Fact]
+    public void WrongSha256_WithRightChecksums_IsRefusedInABackup()
+    {
+        CrashingFileSystem disk = Holding(42, [1, 2, 3], out SnapshotFile file);
+        string path = $"{Dir}/{file.FileName}";
+        byte[] content = disk.Content(path);
+        SnapshotFormat.EncodeTrailer(content.AsSpan(^SnapshotFormat.TrailerBytes..), blockCount: 1, contentBytes: 3, new byte[SnapshotFormat.HashBytes]);
+        disk.SetContent(path, content);
+        using SnapshotFileReader backup = SnapshotFileReader.OpenBackup(disk.Open(path, FileOpenMode.Read), path);
+
+        Assert.Equal(3, backup.ReadBlock().Length);
+        Assert.Contains("whole file", Assert.Throws<DataDirectoryException>(() => backup.ReadBlock()).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Cut_AnyByte_IsRefused()
     {
         CrashingFileSystem disk = Holding(42, SnapshotStoreTests.Content(500), out SnapshotFile file);
