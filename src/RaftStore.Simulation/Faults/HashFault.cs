@@ -37,7 +37,8 @@ internal sealed class HashFault
     /// <summary>Returns the frame that the receiver gets, with a false state hash if the receiver is the victim.</summary>
     public byte[] Pass(SimulatedMachine receiver, NodeId from, PeerChannel channel, byte[] frame)
     {
-        bool isMeant = receiver == _victim && _repair is { IsQuarantined: false, IsOver: false };
+        // A lasting fault must be the only one. A quarantined member could not replace a stalled leader.
+        bool isMeant = receiver == _victim && _repair is { IsQuarantined: false, IsOver: false } && !(_world.IsHealed && _world.Profile.HasLastingFaults);
         if (!isMeant || new FrameDecoder(_world.Cluster, receiver.Id).TryDecode(from, channel, frame, out Message? message) is not null
             || message is not StateHashReport report)
         {

@@ -303,6 +303,7 @@ internal sealed class SimulatedMachine : IPeerTransport
                 CatchUpBytes = _world.Profile.CatchUpBytes,
                 LogFetchBytes = 4 << 10,
                 ReadReplicaTimeoutMs = 3_000,
+                ShortensFirstElection = true,
             },
             SnapshotLogBytes = _world.Profile.SnapshotLogBytes,
             Placement = new Placement(Zone, LeaderPriority ?? DrawPriority()),
