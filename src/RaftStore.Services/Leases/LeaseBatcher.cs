@@ -3,19 +3,21 @@ namespace RaftStore.Services.Leases;
 /// <summary>Batches requests about leases. Requests that arrive while one batch is in flight share the next. If they do not fit into one batch, the connections
 /// take turns, so that a flood on one connection cannot make other clients' leases expire. Thread-safe.</summary>
 /// <param name="time">The clock and the timers.</param>
-/// <param name="gathers">True to wait for <see cref="Interval"/> between two batches, even if the first has its result. That saves nothing if clients send one
-/// request after another. So a request goes at once if its connection has just got a result, or if no two requests have overlapped recently.</param>
+/// <param name="gathers">True to let the requests of quiet connections wait for others, up to <see cref="MaxDelay"/> after the previous batch. A request may
+/// wait for a small share of the time since its connection's last result. So a new connection does not wait, nor does one that sends in a loop.</param>
 /// <param name="sendAsync">Sends at most <see cref="RenewLeasesCommand.MaxCount"/> ids, and returns a result for each.</param>
 internal sealed class LeaseBatcher<T>(TimeProvider time, bool gathers, Func<long[], Task<T[]>> sendAsync)
 {
-    /// <summary>Connections share a slot if there are more. A collision only sends a batch early.</summary>
-    private const int Slots = 1024;
+    /// <summary>A request may wait for the time since its connection's last result, divided by this.</summary>
+    private const int DelayDivisor = 32;
 
-    /// <summary>The longest time between two batches, so that a lost batch does not block the others until its deadline.</summary>
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(25);
+    private static readonly TimeSpan MaxDelay = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long the batcher keeps gathering after two requests have overlapped.</summary>
-    private static readonly TimeSpan OverlapMemory = TimeSpan.FromSeconds(1);
+    /// <summary>How long the next batch waits for the previous batch's result, so that a lost batch does not block the others until its deadline.</summary>
+    private static readonly TimeSpan LongestWait = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>A connection's last result is remembered for one to two times this long.</summary>
+    private static readonly TimeSpan Generation = TimeSpan.FromMinutes(1);
 
     private readonly Lock _gate = new();
     private readonly Dictionary<int, Queue<Request>> _waiting = [];
@@ -23,14 +25,13 @@ internal sealed class LeaseBatcher<T>(TimeProvider time, bool gathers, Func<long
     /// <summary>The connections that have waiting requests, in round-robin order.</summary>
     private readonly Queue<int> _turns = new();
 
-    /// <summary>When each connection last got a result, as a timestamp; 0 for never.</summary>
-    private readonly long[] _resultTimes = new long[Slots];
+    private (TimeSpan Since, Dictionary<int, TimeSpan> Current, Dictionary<int, TimeSpan> Previous) _resultTimes = (default, [], []);
 
-    /// <summary>Completes when the next batch should not wait for the interval; null while nothing is being sent.</summary>
-    private TaskCompletionSource? _urgent;
+    /// <summary>When the next batch is due; null while nothing is being sent.</summary>
+    private Deadline? _next;
     private int _count;
-    private int _unfinished;
-    private long _overlapTime;
+
+    private TimeSpan Now => time.GetElapsedTime(0);
 
     /// <summary>Adds a lease to a batch, and returns its result.</summary>
     /// <param name="connection">A hash of the caller's connection.</param>
@@ -38,7 +39,7 @@ internal sealed class LeaseBatcher<T>(TimeProvider time, bool gathers, Func<long
     public Task<T> AddAsync(long id, int connection, bool isUrgent = false)
     {
         Request request = new(id, connection, new(TaskCreationOptions.RunContinuationsAsynchronously));
-        TaskCompletionSource? sending;
+        (Deadline? next, TimeSpan delay) = (null, TimeSpan.Zero);
         lock (_gate)
         {
             if (!_waiting.TryGetValue(connection, out Queue<Request>? requests))
@@ -48,44 +49,39 @@ internal sealed class LeaseBatcher<T>(TimeProvider time, bool gathers, Func<long
             }
 
             requests.Enqueue(request);
-            _overlapTime = _unfinished++ > 0 ? time.GetTimestamp() : _overlapTime;
-            isUrgent |= ++_count >= RenewLeasesCommand.MaxCount || IsWithin(Interval, _resultTimes[SlotOf(connection)])
-                || !IsWithin(OverlapMemory, _overlapTime);
-            sending = _urgent;
-            _urgent ??= new();
+            if (++_count < RenewLeasesCommand.MaxCount && !isUrgent
+                && (_resultTimes.Current.TryGetValue(connection, out TimeSpan last) || _resultTimes.Previous.TryGetValue(connection, out last)))
+            {
+                delay = (Now - last) / DelayDivisor;
+            }
+
+            next = _next;
+            _next ??= new Deadline(time, TimeSpan.Zero);
         }
 
-        if (sending is null)
+        if (next is null)
         {
             _ = SendAllAsync();
         }
-        else if (isUrgent)
-        {
-            sending.TrySetResult();
-        }
 
+        next?.Advance(delay);
         return request.Caller.Task;
     }
 
-    private static int SlotOf(int connection) => connection & (Slots - 1);
-
-    private bool IsWithin(TimeSpan span, long timestamp) => timestamp != 0 && time.GetElapsedTime(timestamp) < span;
-
     private async Task SendAllAsync()
     {
-        while (Take() is ({ Length: > 0 } batch, { } urgent))
+        while (Take() is ({ Length: > 0 } batch, { } next))
         {
-            TaskCompletionSource due = new();
-            using ITimer timer = time.CreateTimer(_ => due.TrySetResult(), null, Interval, Timeout.InfiniteTimeSpan);
-            await Task.WhenAny(SendAsync(batch), due.Task);
-            if (gathers)
+            using (next)
+            using (Deadline lost = new(time, LongestWait))
             {
-                await Task.WhenAny(urgent.Task, due.Task);
+                await Task.WhenAny(SendAsync(batch), lost.Passed);
+                await Task.WhenAny(next.Passed);
             }
         }
     }
 
-    private (Request[] Batch, TaskCompletionSource? Urgent) Take()
+    private (Request[] Batch, Deadline? Next) Take()
     {
         lock (_gate)
         {
@@ -105,13 +101,8 @@ internal sealed class LeaseBatcher<T>(TimeProvider time, bool gathers, Func<long
             }
 
             _count -= batch.Length;
-            _urgent = batch.Length > 0 ? new() : null;
-            if (_count > 0)
-            {
-                _urgent!.SetResult();
-            }
-
-            return (batch, _urgent);
+            _next = batch.Length == 0 ? null : new Deadline(time, gathers && _count == 0 ? MaxDelay : TimeSpan.Zero);
+            return (batch, _next);
         }
     }
 
@@ -119,7 +110,8 @@ internal sealed class LeaseBatcher<T>(TimeProvider time, bool gathers, Func<long
     {
         try
         {
-            T[] results = await SendAndCountAsync(batch);
+            T[] results = await sendAsync(Array.ConvertAll(batch, request => request.Id));
+            NoteResults(gathers ? batch : []);
             for (int i = 0; i < batch.Length; i++)
             {
                 batch[i].Caller.SetResult(results[i]);
@@ -132,22 +124,60 @@ internal sealed class LeaseBatcher<T>(TimeProvider time, bool gathers, Func<long
         }
     }
 
-    private async Task<T[]> SendAndCountAsync(Request[] batch)
+    private void NoteResults(Request[] batch)
     {
-        try
+        lock (_gate)
         {
-            return await sendAsync(Array.ConvertAll(batch, request => request.Id));
-        }
-        finally
-        {
-            long now = time.GetTimestamp();
-            lock (_gate)
-            {
-                _unfinished -= batch.Length;
-                Array.ForEach(batch, request => _resultTimes[SlotOf(request.Connection)] = now);
-            }
+            TimeSpan now = Now;
+            _resultTimes = now - _resultTimes.Since < Generation ? _resultTimes : (now, [], _resultTimes.Current);
+            Array.ForEach(batch, request => _resultTimes.Current[request.Connection] = now);
         }
     }
 
     private readonly record struct Request(long Id, int Connection, TaskCompletionSource<T> Caller);
+
+    /// <summary>A point in time that can only move closer. Thread-safe.</summary>
+    private sealed class Deadline : IDisposable
+    {
+        private readonly TaskCompletionSource _passed = new();
+        private readonly TimeProvider _time;
+        private readonly ITimer? _timer;
+        private TimeSpan _due;
+
+        public Deadline(TimeProvider time, TimeSpan delay)
+        {
+            (_time, _due) = (time, time.GetElapsedTime(0) + delay);
+            _timer = delay > TimeSpan.Zero ? time.CreateTimer(_ => _passed.TrySetResult(), null, delay, Timeout.InfiniteTimeSpan) : null;
+        }
+
+        public Task Passed => _timer is null ? Task.CompletedTask : _passed.Task;
+
+        /// <summary>Makes the deadline pass after this delay at the latest. Timers cannot wait for less than a millisecond.</summary>
+        public void Advance(TimeSpan delay)
+        {
+            if (delay < TimeSpan.FromMilliseconds(1))
+            {
+                _passed.TrySetResult();
+                return;
+            }
+
+            lock (_passed)
+            {
+                if (_time.GetElapsedTime(0) + delay is var due && due < _due)
+                {
+                    _due = due;
+                    _timer?.Change(delay, Timeout.InfiniteTimeSpan);
+                }
+            }
+        }
+
+        public void Dispose()
+        {
+            lock (_passed)
+            {
+                _due = TimeSpan.MinValue;
+                _timer?.Dispose();
+            }
+        }
+    }
 }

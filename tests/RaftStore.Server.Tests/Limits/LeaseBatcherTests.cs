@@ -39,54 +39,44 @@ public sealed class LeaseBatcherTests
         Assert.Equal(1 + requests.Count, _batches.Sum(batch => batch.Length));
     }
 
-    [Fact]
-    public async Task Requests_OfManyConnections_ShareOneBatchAfterTheInterval()
+    [Theory]
+    [InlineData(10_000, 100)]
+    [InlineData(640, 20)]
+    public async Task Requests_OfQuietConnections_ShareOneBatchAfterADelay(int quietMs, int delayMs)
     {
-        (LeaseBatcher<long> batcher, Task<long>[] requests) = await OverlapAsync();
-        Assert.Single(_batches);
+        LeaseBatcher<long> batcher = await WithQuietConnectionsAsync(quietMs);
 
-        _time.Advance(TimeSpan.FromMilliseconds(25));
+        Task<long>[] requests = [.. Enumerable.Range(1, 3).Select(id => batcher.AddAsync(id, connection: id))];
+        _time.Advance(TimeSpan.FromMilliseconds(delayMs - 1));
+        Assert.Empty(_batches);
+        _time.Advance(TimeSpan.FromMilliseconds(1));
 
         long[] results = await Task.WhenAll(requests).WaitAsync(Patience);
-        Assert.Equal([1, 2, 3, 4], results);
-        Assert.Equal([1, 3], _batches.Select(batch => batch.Length));
+        Assert.Equal([1, 2, 3], results);
+        Assert.Single(_batches);
     }
 
-    // The clock stands still, so a request that waited for the interval would never end.
-    [Fact]
-    public async Task Requests_OneAfterAnotherOnNewConnections_NeverWait()
-    {
-        LeaseBatcher<long> batcher = new(_time, gathers: true, SendAsync);
-
-        for (int id = 1; id <= 10; id++)
-        {
-            Assert.Equal(id, await batcher.AddAsync(id, connection: id).WaitAsync(Patience));
-        }
-    }
-
+    // The clock stands still, so a request that waited would never end.
     [Theory]
-    [InlineData(1, false)]
-    [InlineData(9, true)]
-    public async Task Request_UrgentOrAfterItsConnectionsResult_EndsTheGathering(int connection, bool isUrgent)
+    [InlineData(4, false)]
+    [InlineData(99, false)]
+    [InlineData(1, true)]
+    public async Task Request_InALoopOrOnANewConnectionOrUrgent_DoesNotWait(int connection, bool isUrgent)
     {
-        (LeaseBatcher<long> batcher, _) = await OverlapAsync();
+        LeaseBatcher<long> batcher = await WithQuietConnectionsAsync(10_000);
 
         Assert.Equal(5, await batcher.AddAsync(5, connection, isUrgent).WaitAsync(Patience));
     }
 
-    /// <summary>Sends a request on connection 1, and three on other connections while it is in flight. Returns once the first has its result.</summary>
-    private async Task<(LeaseBatcher<long> Batcher, Task<long>[] Requests)> OverlapAsync()
+    /// <summary>Returns a batcher whose connections 1 to 3 have been quiet, and which has just sent a batch for connection 4.</summary>
+    private async Task<LeaseBatcher<long>> WithQuietConnectionsAsync(int quietMs)
     {
-        TaskCompletionSource<long[]> first = new();
-        LeaseBatcher<long> batcher = new(_time, gathers: true, ids =>
-        {
-            _batches.Add(ids);
-            return _batches.Count == 1 ? first.Task : Task.FromResult(ids);
-        });
-        Task<long>[] requests = [.. Enumerable.Range(1, 4).Select(id => batcher.AddAsync(id, connection: id))];
-        first.SetResult([1]);
-        await requests[0].WaitAsync(Patience);
-        return (batcher, requests);
+        LeaseBatcher<long> batcher = new(_time, gathers: true, SendAsync);
+        await Task.WhenAll(Enumerable.Range(1, 3).Select(id => batcher.AddAsync(id, connection: id))).WaitAsync(Patience);
+        _time.Advance(TimeSpan.FromMilliseconds(quietMs));
+        await batcher.AddAsync(4, connection: 4).WaitAsync(Patience);
+        _batches.Clear();
+        return batcher;
     }
 
     private Task<long[]> SendAsync(long[] ids)
