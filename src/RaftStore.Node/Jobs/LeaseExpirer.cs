@@ -58,7 +58,12 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
 
     public override void Submit()
     {
-        _followedMs = context.IsLeader ? _followedMs : context.NowMs;
+        if (!context.IsLeader)
+        {
+            // A follower's stall is no reason to pause, or leases would never end if every leader failed sooner.
+            _followedMs = _progressMs = context.NowMs;
+        }
+
         if (context.NowMs - _progressMs > StallMs)
         {
             _pausedUntilMs = context.NowMs + PauseMs;
