@@ -1,14 +1,18 @@
 using System.Buffers.Binary;
 using System.Numerics;
+using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace RaftStore.Raft.Log;
 
 /// <summary>CRC-32C (Castagnoli), the checksum of every frame, batch and record. x64 and Arm compute it in hardware.</summary>
 public static class Crc32C
 {
-    /// <summary>The CRC instruction takes three cycles, but one can start in every cycle. So long data is processed as three stripes of this length at a time
-    /// (Gopal and others, "Fast CRC computation for iSCSI polynomial using CRC32 instruction", Intel 2011).</summary>
-    private const int StripeBytes = 1024;
+    /// <summary>The x64 instruction takes three cycles, but one can start in every cycle. So long data is processed as three stripes of this many 64-bit words
+    /// at a time (Gopal and others, "Fast CRC computation for iSCSI polynomial using CRC32 instruction", Intel 2011).</summary>
+    private const int StripeWords = 128;
+
+    private const int StripeBytes = StripeWords * sizeof(ulong);
 
     private static readonly byte[] Zeros = new byte[StripeBytes];
 
@@ -22,19 +26,22 @@ public static class Crc32C
     public static uint Append(uint crc, ReadOnlySpan<byte> data)
     {
         uint state = ~crc;
-        for (; data.Length >= 3 * StripeBytes; data = data[(3 * StripeBytes)..])
+
+        // BitOperations.Crc32C would not do here: the native build checks for the instruction at every call of it.
+        for (; Sse42.X64.IsSupported && data.Length >= 3 * StripeBytes; data = data[(3 * StripeBytes)..])
         {
-            ReadOnlySpan<byte> stripes = data[..(3 * StripeBytes)];
-            (uint second, uint third) = (0, 0);
-            for (int at = 0; at < StripeBytes; at += sizeof(ulong))
+            ReadOnlySpan<ulong> words = MemoryMarshal.Cast<byte, ulong>(data);
+            ReadOnlySpan<ulong> first = words[..StripeWords], second = words.Slice(StripeWords, StripeWords), third = words.Slice(2 * StripeWords, StripeWords);
+            (ulong ofFirst, ulong ofSecond, ulong ofThird) = (state, 0, 0);
+            for (int i = 0; i < StripeWords; i++)
             {
-                state = BitOperations.Crc32C(state, BinaryPrimitives.ReadUInt64LittleEndian(stripes.Slice(at, sizeof(ulong))));
-                second = BitOperations.Crc32C(second, BinaryPrimitives.ReadUInt64LittleEndian(stripes.Slice(StripeBytes + at, sizeof(ulong))));
-                third = BitOperations.Crc32C(third, BinaryPrimitives.ReadUInt64LittleEndian(stripes.Slice((2 * StripeBytes) + at, sizeof(ulong))));
+                ofFirst = Sse42.X64.Crc32(ofFirst, first[i]);
+                ofSecond = Sse42.X64.Crc32(ofSecond, second[i]);
+                ofThird = Sse42.X64.Crc32(ofThird, third[i]);
             }
 
             // A CRC is linear, so each stripe's share can be moved past the later stripes and added.
-            state = Shift(Shift(state) ^ second) ^ third;
+            state = Shift(Shift((uint)ofFirst) ^ (uint)ofSecond) ^ (uint)ofThird;
         }
 
         return ~AppendSerially(state, data);
