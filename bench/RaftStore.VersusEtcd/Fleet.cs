@@ -15,14 +15,14 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
     public const int TtlSeconds = 10;
     public const int Broadcasts = 5;
 
-    /// <summary>How many agents arrive at once: enough to keep the nodes busy.</summary>
-    public const int Arrivals = 32;
+    /// <summary>How many agents arrive at once: enough to keep the nodes busy, and few enough that the renewals of the others do not queue for long.</summary>
+    public const int Arrivals = 12;
 
     /// <summary>As in etcd's own client.</summary>
     private static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(TtlSeconds / 3.0);
 
     /// <summary>Ends a step in which an overloaded store neither fails nor finishes. It comes on top of the quiet time.</summary>
-    private static readonly TimeSpan StepTimeout = TimeSpan.FromMinutes(4);
+    private static readonly TimeSpan StepTimeout = TimeSpan.FromMinutes(5);
 
     private readonly CancellationTokenSource _end = new();
     private readonly TaskCompletionSource<Dictionary<Metric, double>> _failure = new(TaskCreationOptions.RunContinuationsAsynchronously);
