@@ -135,7 +135,8 @@ for part in ${parts//,/ }; do
   settings="\"keys\":$keys,\"clients\":[$clients],\"rates\":[$rates],\"watchers\":[$watchers],\"rounds\":${rounds:-$default_rounds},\"seconds\":$seconds"
   settings+=",\"agents\":[$(agents_of "$part")],\"watches\":$watches,\"objects\":$objects,\"quietSeconds\":$quiet"
   # The data does not go to the temporary directory: that is often in memory, where a sync costs nothing.
-  dotnet "$program" "{$settings}" "$out" "${DATA_DIR:-$BUILD_DIR}" "$base_port" "$server" "$etcd" "$part" &
+  # The client ignores the machine's OpenSSL settings, which may choose a key exchange that costs twice as much as the usual one.
+  OPENSSL_CONF=/dev/null dotnet "$program" "{$settings}" "$out" "${DATA_DIR:-$BUILD_DIR}" "$base_port" "$server" "$etcd" "$part" &
   wait $! || code=1
 done
 exit "$code"

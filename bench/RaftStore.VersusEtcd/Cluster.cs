@@ -165,7 +165,7 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
         ProcessStartInfo start = new("bash", ["-c", """exec setsid "$@" </dev/null >>"$0" 2>&1""", LogPath(node), .. command]);
 
         // Both stores read settings from the environment, which the report would not show.
-        start.Environment.Keys.Where(name => name.Split('_')[0] is "RAFTSTORE" or "ETCD").ToList().ForEach(name => start.Environment.Remove(name));
+        start.Environment.Keys.Where(name => name.Split('_')[0] is "RAFTSTORE" or "ETCD" or "OPENSSL").ToList().ForEach(name => start.Environment.Remove(name));
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);

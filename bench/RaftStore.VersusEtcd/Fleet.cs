@@ -21,6 +21,9 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
     /// <summary>As in etcd's own client.</summary>
     private static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(TtlSeconds / 3.0);
 
+    /// <summary>A store may gather changes that follow each other closely. Each broadcast is meant to be a lone one.</summary>
+    private static readonly TimeSpan BroadcastPause = TimeSpan.FromMilliseconds(300);
+
     /// <summary>Ends a step in which an overloaded store neither fails nor finishes. It comes on top of the quiet time.</summary>
     private static readonly TimeSpan StepTimeout = TimeSpan.FromMinutes(5);
 
@@ -32,7 +35,6 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
     private volatile ConcurrentQueue<double>? _renewalsMs;
 
     private long? _idleMemoryBytes;
-    private double _quietCpuMsPerSecond;
 
     /// <summary>Adds agents until there are <paramref name="size"/>, and measures them. Start with 0, which measures the idle nodes.</summary>
     /// <exception cref="IOException">An agent lost its lease or its watch.</exception>
@@ -60,15 +62,13 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
             clients[agent - first] = channel.CreateCallInvoker();
             await clients[agent - first].CallAsync(EtcdMethods.Range, new RangeRequest { Key = Requests.Key(0) });
         }));
-        double connectCpuMs = connecting.CpuMs - (_quietCpuMsPerSecond * connecting.Seconds);
         await Parallel.ForAsync(first, size, options, async (agent, end) => await RegisterAsync(agent, clients[agent - first], end));
 
         Dictionary<Metric, double> values = await QuietAsync(options.CancellationToken);
-        _quietCpuMsPerSecond = values[Metric.CpuMsPerSecond];
         _idleMemoryBytes ??= served.MemoryBytes;
         if (size > 0)
         {
-            values[Metric.ConnectCpuMs] = connectCpuMs / clients.Length;
+            values[Metric.ConnectCpuMs] = connecting.CpuMs / clients.Length;
             values[Metric.AgentKiB] = (served.MemoryBytes - _idleMemoryBytes.Value) / 1024.0 / size;
             values[Metric.BroadcastMs] = await BroadcastAsync();
         }
@@ -158,6 +158,7 @@ internal sealed class Fleet(Cluster voters, Cluster served, TimeSpan quietTime) 
         while (timesMs.Count < Broadcasts)
         {
             Task delivered = Task.WhenAll(_agents.Select(agent => agent.Watch.ReadEventsAsync(1)));
+            await Task.Delay(BroadcastPause);
             long start = Stopwatch.GetTimestamp();
             await voters.Client(0).CallAsync(EtcdMethods.Put, new PutRequest { Key = "config/all"u8.ToArray(), Value = Requests.Document(1000) });
             await delivered;

@@ -5,8 +5,8 @@ internal static class ProductionReport
 {
     private static readonly (string Name, Metric Metric)[] FleetPlots =
     [
-        ("cpu", Metric.CpuMsPerSecond), ("memory", Metric.TotalMemoryMiB), ("connect", Metric.ConnectCpuMs), ("broadcast", Metric.BroadcastMs),
-        ("renewal", Metric.RenewalP50Ms),
+        ("cpu", Metric.CpuMsPerSecond), ("memory", Metric.TotalMemoryMiB), ("leader", Metric.LeaderCpuMsPerSecond),
+        ("broadcast", Metric.BroadcastMs), ("renewal", Metric.RenewalP50Ms),
     ];
 
     /// <summary>Returns the page, and writes its plots to <paramref name="directory"/>.</summary>
@@ -42,7 +42,8 @@ internal static class ProductionReport
 
             - Machine: {results.Machine}.
             - A store has three nodes on loopback, which sync to disk and share the machine with the client. One store runs at a time.
-            - One gRPC client drives etcd's API. Clients and peers use mutual TLS with P-256 certificates.
+            - One gRPC client drives etcd's API. Clients and peers use mutual TLS, and all share one P-256 certificate.
+              The client offers OpenSSL's default key exchange.
             - Every figure {rounds}.
             - CPU, resident memory and open files are the sums of three nodes. 1,000 CPU ms/s are one core.
             - A ratio is RaftStore's figure divided by etcd's. For a cost or a time, lower is better.{string.Concat(failures)}
@@ -62,12 +63,12 @@ internal static class ProductionReport
 
         An agent has its own connection, a key on a lease of {Fleet.TtlSeconds} s that it renews three times in that time, and a watch that asks for progress.
         One fleet grows from size to size, {Fleet.Arrivals} agents at a time. The row with 0 agents shows idle nodes.
-        A failed request or a lost lease ends the run.
+        A failed request or a lost lease ends the run. This is a fleet's cheapest state: no other keys change, and no node restarts.
 
         - CPU, disk and renewals are measured for {results.Settings.QuietSeconds} s in which no key changes. Disk is what the whole machine wrote.
         - Memory per agent is the growth since the idle row, and includes garbage.
-        - A connect is a full TLS handshake and one get. Its CPU is without what the earlier agents used while they were quiet.
-        - A broadcast lasts from a put of 1 kB until every agent has the event; the median of {Fleet.Broadcasts} counts. It includes the client's own work.
+        - A connect is a full TLS handshake and one get. Its CPU includes the renewals of the agents of the row above.
+        - A broadcast lasts from a lone put of 1 kB until every agent has the event; the median of {Fleet.Broadcasts} counts. It includes the client's own work.
 
         {Tables(results, Scenario.Agents, "agents")}
         """;
@@ -75,7 +76,8 @@ internal static class ProductionReport
     private static string Watches(Results results) => $"""
         ## A watch for each key
 
-        The watches share {Production.Streams} streams. CPU ms/s is measured while they are quiet. An op is a put and its one event.
+        The watches share {Production.Streams} streams, are opened in a burst, and do not ask for progress.
+        CPU ms/s is measured while they are quiet. An op is a put and its one event.
 
         {Tables(results, Scenario.Watches, "watches")}
 
@@ -90,13 +92,14 @@ internal static class ProductionReport
     private static string Bulk(Results results) => $"""
         ## Large values
 
-        {Production.Streams} clients put and get JSON text. ms/op is the time of the run divided by the number of requests.
+        {Production.Streams} clients put and get compressible JSON text. ms/op is the time of the run divided by the number of requests.
 
         {Tables(results, Scenario.Large, "bytes")}
 
         ## Backup, cold start and a new member
 
-        The store holds objects of {Production.ObjectBytes:N0} bytes of JSON text. The backup is etcd's `Snapshot` call.
+        The store holds objects of {Production.ObjectBytes:N0} bytes of repetitive JSON text. RaftStore compresses them, and etcd does not.
+        The backup is etcd's `Snapshot` call.
         A cold start follows a SIGKILL of all nodes, with their files still in the page cache.
         A cold start and a join last until each started node has served a linearizable read.
 
