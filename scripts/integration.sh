@@ -17,6 +17,9 @@
 #                 SEED=N and SEQUENCES=N choose them
 #   Failover      leaders die, proxies restart, and links are reset under CPU
 #                 overload; OVERLOAD_SECONDS=N says for how long (60)
+#   Fleet         a node restarts under AGENTS=N (600) clients with mutual TLS,
+#                 and none may lose its lease of LEASE_SECONDS=N (10); needs the
+#                 native build and an idle machine, so it runs only if named
 #   Helm          installs the chart, and runs its pods in network namespaces;
 #                 needs root
 #   Hostile       hostile clients against three nearly full nodes in cgroups of
@@ -43,9 +46,9 @@
 # which needs micromamba, and etcd and Prometheus from Debian unstable; all go
 # into .build/tools. As root on Debian, apt-get installs the small tools.
 # A test whose program is still missing is skipped, and says so.
-# RAFTSTORE=PATH runs another build of the server in Costs, Helm, Hostile,
-# Kubernetes, Pods and Zones. For Costs and Hostile, the default is to make the
-# native build with scripts/native.sh.
+# RAFTSTORE=PATH runs another build of the server in Costs, Fleet, Helm,
+# Hostile, Kubernetes, Pods and Zones. For Costs, Fleet and Hostile, the default
+# is to make the native build with scripts/native.sh.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -57,14 +60,15 @@ export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/helm/bin:$too
 filter=
 for suite; do
   case $suite in
-    Backups | Cells | Costs | Dashboard | Differential | Failover | Helm | Hostile | Install | Kubernetes | Monitoring | Packages | Pods | Upgrade | Zones)
+    Backups | Cells | Costs | Dashboard | Differential | Failover | Fleet | Helm | Hostile | Install | Kubernetes | \
+      Monitoring | Packages | Pods | Upgrade | Zones)
       filter+="|FullyQualifiedName~Integration.$suite."
       ;;
     -h | --help)
       usage
       exit 0
       ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Cells, Costs, Dashboard, Differential, Failover, Helm, Hostile, Install," \
+    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Cells, Costs, Dashboard, Differential, Failover, Fleet, Helm, Hostile, Install," \
       "Kubernetes, Monitoring, Packages, Pods, Upgrade, Zones." ;;
   esac
 done
@@ -179,7 +183,7 @@ if [[ $* == *Packages* ]]; then
 fi
 
 # The JIT compiler's CPU time and memory would hide what these suites measure.
-if [[ $* =~ Costs|Hostile && -z ${RAFTSTORE:-} ]]; then
+if [[ $* =~ Costs|Fleet|Hostile && -z ${RAFTSTORE:-} ]]; then
   scripts/native.sh
   RAFTSTORE=$(native_dir "$(host_arch)")/raftstore
   export RAFTSTORE

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Net.Security;
 using System.Text;
 using Grpc.Core;
 using Grpc.Net.Client;
@@ -10,12 +11,14 @@ namespace RaftStore.TestKit;
 /// <param name="address">The node.</param>
 /// <param name="sharesOneConnection">True to wait for a free stream, as the Go client does, instead of opening another connection.</param>
 /// <param name="lifetimeMinutes">After this time, all its calls are cancelled.</param>
-internal sealed class EtcdCaller(Uri address, bool sharesOneConnection = false, int lifetimeMinutes = 5) : IDisposable
+/// <param name="tls">The CA and the client certificate, for an https address.</param>
+internal sealed class EtcdCaller(Uri address, bool sharesOneConnection = false, int lifetimeMinutes = 5, SslClientAuthenticationOptions? tls = null)
+    : IDisposable
 {
     private readonly GrpcChannel _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
     {
         MaxReceiveMessageSize = null,
-        HttpHandler = new SocketsHttpHandler { EnableMultipleHttp2Connections = !sharesOneConnection },
+        HttpHandler = new SocketsHttpHandler { EnableMultipleHttp2Connections = !sharesOneConnection, SslOptions = tls },
         DisposeHttpClient = true,
     });
 
