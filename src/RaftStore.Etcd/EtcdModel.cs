@@ -88,6 +88,10 @@ internal static class EtcdMarshaller<T>
     /// <summary>The gRPC marshaller for this message type.</summary>
     public static readonly Marshaller<T> Instance = new(Write, Read);
 
+    /// <summary>The buffer for a watch response without its events. A change may go to thousands of streams, and each would otherwise allocate one.</summary>
+    [ThreadStatic]
+    private static ArrayBufferWriter<byte>? _watchHead;
+
     /// <summary>Encodes a message.</summary>
     /// <param name="scratch">A buffer that this method may overwrite.</param>
     public static byte[] Encode(T message, ArrayBufferWriter<byte> scratch)
@@ -99,15 +103,20 @@ internal static class EtcdMarshaller<T>
 
     private static void Write(T message, Grpc.Core.SerializationContext context)
     {
-        if (message is WatchResponse { EncodedEvents: { } events })
+        if (message is WatchResponse { Events: null, EncodedEvents: var events })
         {
             // Set the payload length first, so that gRPC can write to the connection without an intermediate buffer.
-            byte[] head = Encode(message, new ArrayBufferWriter<byte>());
-            int eventBytes = events.Sum(encoded => encoded.Length);
-            context.SetPayloadLength(head.Length + eventBytes);
+            ArrayBufferWriter<byte> head = _watchHead ??= new();
+            head.ResetWrittenCount();
+            EtcdModel.Instance.Serialize(head, message);
+            int eventBytes = events?.Sum(encoded => encoded.Length) ?? 0;
+            context.SetPayloadLength(head.WrittenCount + eventBytes);
             IBufferWriter<byte> target = context.GetBufferWriter();
-            target.Write(head);
-            WriteEvents(target, events, eventBytes);
+            target.Write(head.WrittenSpan);
+            if (events is not null)
+            {
+                WriteEvents(target, events, eventBytes);
+            }
         }
         else if (message is SnapshotResponse { Blob.IsEmpty: false } piece)
         {

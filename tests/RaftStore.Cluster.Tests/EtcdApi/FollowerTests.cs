@@ -29,6 +29,24 @@ public sealed class FollowerTests(SharedCluster shared)
         }));
     }
 
+    // A node that a stall has left without a quorum starts a watch at its own revision, so the series may be repeated.
+    [Fact]
+    public Task FirstWatchOfAStream_AfterAWriteThroughTheLeader_BeginsAfterIt() => shared.Cluster.HoldsAsync("no watch begins too early", async () =>
+    {
+        TestNode leader = await shared.Cluster.LeaderAsync();
+        using EtcdCaller etcd = new(new Uri((await shared.Cluster.FollowersAsync())[0].ClientAddress));
+        bool holds = true;
+        for (int i = 0; i < 50 && holds; i++)
+        {
+            using var stream = etcd.Open(EtcdMethods.Watch);
+            long revision = (await shared.Cluster.PutAsync(leader, "watched", $"{i}")).Revision;
+            await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("watched") } });
+            holds = (await NextAsync(stream)).Header!.Revision >= revision;
+        }
+
+        return holds;
+    });
+
     // Defect: the first call kept trying to leave the queue, and deleted the key that the second call had been given.
     [Theory]
     [InlineData(true)]
