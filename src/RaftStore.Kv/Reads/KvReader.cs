@@ -166,15 +166,25 @@ public sealed class KvReader : IDisposable
 
     /// <summary>Writes the whole state with its history, without checking permissions. The order of the output depends only on the state.</summary>
     /// <param name="progress">Called from time to time with the bytes written so far, so that the caller can limit the rate.</param>
-    /// <param name="keepsCompression">True to write compressed values as they are in memory, if the state's rules allow it. Such a snapshot is smaller and
-    /// loads faster, but its bytes may differ between builds.</param>
     /// <exception cref="KvInvariantException">The state in memory does not match its hash; the written bytes are useless.</exception>
-    public void WriteSnapshot(IBufferWriter<byte> target, Action<long>? progress = null, bool keepsCompression = false)
+    public void WriteSnapshot(IBufferWriter<byte> target, Action<long>? progress = null)
     {
-        SnapshotWriter writer = new(Store, View.Summary, target, keepsCompression && SnapshotFormat.AllowsCompression(View.Rules));
-        foreach (long writtenBytes in writer.Steps())
+        foreach (long writtenBytes in WriteSnapshotInSteps(target))
         {
             progress?.Invoke(writtenBytes);
+        }
+    }
+
+    /// <summary>Like <see cref="WriteSnapshot"/>, but writes compressed values as they are in memory, if the state's rules allow it. Such a snapshot is smaller
+    /// and loads faster, but its bytes may differ between builds.</summary>
+    /// <param name="progress">Called from time to time with the bytes written so far, and with their number if no value were compressed.</param>
+    /// <exception cref="KvInvariantException">The state in memory does not match its hash; the written bytes are useless.</exception>
+    public void WriteCompressedSnapshot(IBufferWriter<byte> target, Action<long, long>? progress = null)
+    {
+        SnapshotWriter writer = new(Store, View.Summary, target, SnapshotFormat.AllowsCompression(View.Rules));
+        foreach (long writtenBytes in writer.Steps())
+        {
+            progress?.Invoke(writtenBytes, writer.UncompressedBytes);
         }
     }
 

@@ -21,6 +21,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
     private readonly ChangeId _last = ChangeId.EndOf(summary.Revision);
     private VersionTotals _totals;
     private long _writtenBytes;
+    private long _savedBytes;
     private long _reportedBytes;
 
     // Where the next batch resumes: the current key, its last written version (id and size), and the number of its versions still to write.
@@ -28,6 +29,9 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
     private ChangeId _after;
     private long _versionsLeft;
     private int _replacedBytes;
+
+    /// <summary>The bytes written so far, plus those that compression has saved. Every value is decompressed and hashed, so this measures the work.</summary>
+    internal long UncompressedBytes => _writtenBytes + _savedBytes;
 
     /// <summary>Writes the snapshot lazily, one piece per enumeration step. Each step returns the bytes written so far.</summary>
     /// <exception cref="KvInvariantException">Thrown after the last key if the state in memory does not match its hash.</exception>
@@ -42,9 +46,10 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
                 part.Span.Slice(done, count).CopyTo(free);
                 target.Advance(count);
                 (done, _writtenBytes) = (done + count, _writtenBytes + count);
-                if (_writtenBytes - _reportedBytes >= StepBytes)
+                if (UncompressedBytes - _reportedBytes >= StepBytes)
                 {
-                    yield return _reportedBytes = _writtenBytes;
+                    _reportedBytes = UncompressedBytes;
+                    yield return _writtenBytes;
                 }
             }
         }
@@ -169,5 +174,6 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
         SnapshotFormat.WriteVersionHeader(record, version);
         version.StoredValue.CopyTo(record[headerBytes..]);
         _batch.Advance(headerBytes + version.StoredValue.Length);
+        _savedBytes += version.ValueLength - version.StoredValue.Length;
     }
 }

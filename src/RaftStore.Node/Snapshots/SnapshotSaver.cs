@@ -17,7 +17,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rat
         {
             using KvReader reader = job.Reader;
             using SnapshotFileWriter writer = store.Create(job.Metadata);
-            reader.WriteSnapshot(writer, new WriteThrottle(rate, WaitUntil, job.Space, nowMs).Progress, keepsCompression: true);
+            reader.WriteCompressedSnapshot(writer, new WriteThrottle(rate, WaitUntil, job.Space, nowMs).Progress);
 
             // Syncing the file may be slow, so first dispose of the reader, which keeps old key versions in memory.
             reader.Dispose();
@@ -29,7 +29,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rat
         }
     }
 
-    /// <summary>Limits how fast one snapshot is written.</summary>
+    /// <summary>Limits how fast one snapshot is written. The rate counts uncompressed bytes, so that it limits the CPU time too.</summary>
     private sealed class WriteThrottle(SnapshotRateLimiter rate, Func<long, long>? waitUntil, SnapshotSpaceEstimator space, long nowMs)
     {
         /// <summary>The shortest wait. Several short waits are combined into one, because on a busy machine the thread wakes up late from every wait.</summary>
@@ -38,10 +38,10 @@ internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rat
         private long _nowMs = nowMs;
         private long _spent;
 
-        public void Progress(long bytes)
+        public void Progress(long bytes, long uncompressedBytes)
         {
-            rate.Spend(space.IsUrgent ? 0 : bytes - _spent, _nowMs);
-            _spent = bytes;
+            rate.Spend(space.IsUrgent ? 0 : uncompressedBytes - _spent, _nowMs);
+            _spent = uncompressedBytes;
             space.WrittenBytes = bytes;
             long waitMs = rate.WaitMs(_nowMs);
             if (waitMs >= MinWaitMs && waitUntil is not null)

@@ -124,7 +124,7 @@ public sealed class CompressedSnapshotTests
     {
         ArrayBufferWriter<byte> target = new();
         using KvReader reader = store.OpenReader()!;
-        reader.WriteSnapshot(target, keepsCompression: true);
+        reader.WriteCompressedSnapshot(target);
         return target.WrittenSpan.ToArray();
     }
 }

@@ -11,16 +11,18 @@ namespace RaftStore.Node.Tests.Snapshots;
 public sealed class SnapshotSaverTests
 {
     // Defect: if a wait took longer than planned, the extra time was lost. On a busy machine, a snapshot took ten times as long as its rate allows.
+    // Values of 50 kB are compressed, and count with their full length.
     [Theory]
-    [InlineData(0)]
-    [InlineData(25)]
-    public void Save_WaitsThatTakeTooLong_KeepsItsRate(int tooLongMs)
+    [InlineData(0, 100_000)]
+    [InlineData(25, 100_000)]
+    [InlineData(0, 50_000)]
+    public void Save_WaitsThatTakeTooLong_KeepsItsRate(int tooLongMs, int valueBytes)
     {
         TestCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
-        for (int i = 0; i < 100; i++)
+        for (int i = 0; i < 10_000_000 / valueBytes; i++)
         {
-            cluster.Await(cluster.Write(node, $"k{i}", new string('x', 100_000)));
+            cluster.Await(cluster.Write(node, $"k{i}", new string('x', valueBytes)));
         }
 
         KvReader reader = node.Replica.OpenReader()!;
