@@ -48,8 +48,12 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
 
     private static ClientPipeReader InputOf(ConnectionContext connection) => (ClientPipeReader)connection.Features.GetRequiredFeature<ClientPipeWriter>().Input;
 
-    private SslServerAuthenticationOptions OptionsFor(ConnectionContext connection)
+    /// <summary>Called when the client's hello has its turn, before any cryptography.</summary>
+    /// <exception cref="OperationCanceledException">The client has given up.</exception>
+    internal SslServerAuthenticationOptions OptionsFor(ConnectionContext connection)
     {
+        // Otherwise, a queue that is longer than the clients' timeout would serve only clients that have left, for as long as they retry.
+        connection.ConnectionClosed.ThrowIfCancellationRequested();
         TlsCredentials current = files.Current;
         return new SslServerAuthenticationOptions
         {

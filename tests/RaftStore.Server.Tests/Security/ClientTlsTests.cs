@@ -3,10 +3,14 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
+using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Status;
 
 namespace RaftStore.Server.Tests.Security;
 
@@ -118,6 +122,20 @@ public sealed class ClientTlsTests : IDisposable
         {
             Assert.NotNull(line);
         }
+    }
+
+    [Fact]
+    public async Task Hello_OfAClientThatHasLeft_IsNotAnswered()
+    {
+        await using TestServer server = Start(_ca.Issue("server", "localhost"));
+        NodeService node = server.Services.GetRequiredService<NodeService>();
+        ClientTls tls = new(node.ClientCertificates!, node, server.Services.GetRequiredService<ServerSettings>(), _log);
+        await using DefaultConnectionContext connection = new();
+        Assert.NotNull(tls.OptionsFor(connection).ServerCertificateContext);
+
+        connection.ConnectionClosed = new CancellationToken(canceled: true);
+
+        Assert.Throws<OperationCanceledException>(() => tls.OptionsFor(connection));
     }
 
     [Fact]
