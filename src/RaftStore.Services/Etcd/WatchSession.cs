@@ -70,6 +70,10 @@ internal sealed class WatchSession : IAsyncDisposable
     private readonly HashSet<EtcdWatcher> _ending = [];
 
     private readonly List<Task> _tasks = [];
+
+    /// <summary>Ends waits for memory. It is cancelled while <see cref="_ending"/> has watches, so that they soon release their permits.</summary>
+    private volatile CancellationTokenSource _interrupt = new();
+
     private long _confirmedUntilMs = long.MinValue;
     private long _nextId;
     private int _progressRequests;
@@ -123,6 +127,7 @@ internal sealed class WatchSession : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         _end.Cancel();
+        _interrupt.Cancel();
         await Task.WhenAll(_tasks).SuppressThrowing();
         await _woken.DrainAsync();
         await _catchingUp.DrainAsync();
@@ -137,6 +142,7 @@ internal sealed class WatchSession : IAsyncDisposable
 
         // The locks have no waiters left, and hold no resource. Disposing of one formats a stack trace, which costs more than the rest of a stream.
         _end.Dispose();
+        _interrupt.Dispose();
     }
 
     private async Task EndLaterAsync()
@@ -366,12 +372,16 @@ internal sealed class WatchSession : IAsyncDisposable
             {
                 if (!watch.IsEnded && !_end.IsCancellationRequested)
                 {
-                    await watch.Stream.CatchUpAsync(watch.Unsent!, Timeout.InfiniteTimeSpan, _end.Token);
+                    await watch.Stream.CatchUpAsync(watch.Unsent!, Timeout.InfiniteTimeSpan, _interrupt.Token);
                 }
             }
             catch (AccessDeniedException denied)
             {
                 denial = Denial(watch, denied);
+            }
+            catch (OperationCanceledException)
+            {
+                watch.Wake();
             }
 
             if (!_end.IsCancellationRequested)
@@ -390,6 +400,7 @@ internal sealed class WatchSession : IAsyncDisposable
         watch.IsCatchingUp = false;
         if (_ending.Remove(watch))
         {
+            _interrupt = _ending.Count == 0 ? new() : _interrupt;
             Close(watch);
         }
         else if (denial is not null)
@@ -508,6 +519,7 @@ internal sealed class WatchSession : IAsyncDisposable
         {
             watch.IsEnded = true;
             _ending.Add(watch);
+            _interrupt.Cancel();
         }
         else if (watch is not null)
         {

@@ -6,14 +6,19 @@ namespace RaftStore.Services.Watches;
 /// <list type="bullet">
 /// <item>once after it was created, and then once in each interval;</item>
 /// <item>if its client's revision is in the older half of the history, so that the client can resume after the next compaction;</item>
+/// <item>if its client is <see cref="MaxChangesBehind"/> changes behind, because a watch that resumes has to scan them all;</item>
 /// <item>if the store's revision has moved. At most <see cref="MaxEarly"/> watches get this in one tick: those that have waited longest.</item>
 /// </list></remarks>
 /// <param name="intervalMs">The interval, in milliseconds.</param>
-/// <param name="revisions">Returns the revision that idle watches have reached, and the revision in the middle of the history.</param>
-internal sealed class ProgressNotifier(TimeProvider time, int intervalMs, Func<(long Latest, long Middle)> revisions)
+/// <param name="revisions">Returns the revision that idle watches have reached, the revision in the middle of the history, and a running count of
+/// the store's changes.</param>
+internal sealed class ProgressNotifier(TimeProvider time, int intervalMs, Func<(long Latest, long Middle, long Changes)> revisions)
 {
     /// <summary>About as many watches as one Kubernetes API server has. Notifying them in every tick takes less than 1% of a core.</summary>
     public const int MaxEarly = 128;
+
+    /// <summary>Scanning this many changes takes about 0.5 ms, which is little beside the handshake of a client that reconnects.</summary>
+    public const int MaxChangesBehind = 2000;
 
     private const int MaxTickMs = 2000;
 
@@ -32,7 +37,7 @@ internal sealed class ProgressNotifier(TimeProvider time, int intervalMs, Func<(
     {
         lock (_queue)
         {
-            ProgressSubscription subscription = new(watch) { Queued = (_tick - _ticksPerInterval, 0) };
+            ProgressSubscription subscription = new(watch) { Queued = (_tick - _ticksPerInterval, 0, 0) };
             _queue.AddFirst(subscription.Node);
             TimeSpan period = TimeSpan.FromMilliseconds(intervalMs / _ticksPerInterval);
             _timer ??= time.CreateTimer(static notifier => ((ProgressNotifier)notifier!).Tick(), this, period, period);
@@ -58,19 +63,22 @@ internal sealed class ProgressNotifier(TimeProvider time, int intervalMs, Func<(
     {
         lock (_queue)
         {
-            (long latest, long middle) = revisions();
+            (long latest, long middle, long changes) = revisions();
             (_tick, _latest, _earlyLeft) = (_tick + 1, latest, latest > _latest ? MaxEarly : _earlyLeft);
             for (LinkedListNode<ProgressSubscription>? node = _queue.First, next; node is not null; node = next)
             {
                 next = node.Next;
                 ProgressSubscription watch = node.Value;
                 bool hasWaited = _tick - watch.Queued.Tick >= _ticksPerInterval;
-                if (!hasWaited && (watch.Queued.Revision >= latest || (watch.Queued.Revision > middle && _earlyLeft <= 0)))
+
+                // The count of changes starts anew when the node loads a snapshot.
+                bool isFarBehind = watch.Queued.Revision <= middle || Math.Abs(changes - watch.Queued.Changes) >= MaxChangesBehind;
+                if (!hasWaited && (watch.Queued.Revision >= latest || (!isFarBehind && _earlyLeft <= 0)))
                 {
                     return;
                 }
 
-                if (watch.TakeHasSentEvents())
+                if (watch.TakeHasSentEvents() && watch.EventRevision > middle)
                 {
                     // The events have told the client a revision. The watch keeps its place until they stop.
                     continue;
@@ -78,11 +86,11 @@ internal sealed class ProgressNotifier(TimeProvider time, int intervalMs, Func<(
 
                 if (hasWaited || watch.EventRevision < latest)
                 {
-                    _earlyLeft--;
+                    _earlyLeft -= hasWaited ? 0 : 1;
                     watch.Notify();
                 }
 
-                watch.Queued = (_tick, latest);
+                watch.Queued = (_tick, latest, changes);
                 _queue.Remove(node);
                 _queue.AddLast(node);
             }
@@ -105,8 +113,8 @@ internal sealed class ProgressSubscription
 
     internal LinkedListNode<ProgressSubscription> Node { get; }
 
-    /// <summary>The tick and the store's revision when the watch last moved to the end of the queue.</summary>
-    internal (long Tick, long Revision) Queued { get; set; }
+    /// <summary>The tick, the store's revision and its count of changes when the watch last moved to the end of the queue.</summary>
+    internal (long Tick, long Revision, long Changes) Queued { get; set; }
 
     internal long EventRevision => Volatile.Read(ref _eventRevision);
 

@@ -24,8 +24,8 @@ internal sealed partial class WatchService(
     public long BacklogBytes => _hub.BacklogBytes;
 
     /// <summary>Schedules the progress notifications of etcd's API.</summary>
-    public ProgressNotifier Progress => LazyInitializer.EnsureInitialized(
-        ref field, () => new ProgressNotifier(host.Time, settings.EtcdProgressMs, () => (_hub.Seen, host.Replica?.View?.MiddleRevision ?? 0)));
+    public ProgressNotifier Progress => LazyInitializer.EnsureInitialized(ref field, () => new ProgressNotifier(
+        host.Time, settings.EtcdProgressMs, () => host.Replica?.View is { } view ? (_hub.Seen, view.MiddleRevision, view.ChangeCount) : default));
 
     /// <summary>Creates the owner for the watches of one request.</summary>
     public WatchOwner NewOwner(in Caller caller) => new(host, _hub, fairness, _timers, caller);

@@ -3,7 +3,6 @@ using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Watches;
-using RaftStore.Services.Auth;
 using RaftStore.Services.Fairness;
 
 namespace RaftStore.Services.Watches;

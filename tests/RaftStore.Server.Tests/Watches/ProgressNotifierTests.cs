@@ -12,7 +12,7 @@ public sealed class ProgressNotifierTests
     private readonly List<int> _woken = [];
     private readonly ProgressNotifier _notifier;
     private readonly ProgressSubscription[] _watches;
-    private (long Latest, long Middle) _revisions = (100, 50);
+    private (long Latest, long Middle, long Changes) _revisions = (100, 50, 0);
 
     public ProgressNotifierTests()
     {
@@ -51,10 +51,39 @@ public sealed class ProgressNotifierTests
     }
 
     [Fact]
+    public void Watches_ManyChangesBehind_AreAllNotifiedOnce()
+    {
+        Pass(2);
+        _revisions = (101, 50, ProgressNotifier.MaxChangesBehind);
+
+        Assert.Equal([Fleet, 0], [Pass(2), Pass(100)]);
+    }
+
+    [Fact]
+    public void NewWatches_GetTheirFirstNotification_TakeNoTurnFromOlderOnes()
+    {
+        Pass(2);
+        _revisions.Latest++;
+        Array.ForEach(_watches, _ => _notifier.Subscribe(new Listener(_woken, Fleet)));
+
+        Assert.Equal(Fleet + ProgressNotifier.MaxEarly, Pass(2));
+    }
+
+    [Fact]
+    public void Watches_LastEventIsInTheOlderHalfOfTheHistory_AreNotifiedAtTheNextTick()
+    {
+        Pass(2);
+        Array.ForEach(_watches, watch => watch.NoteEvents(101));
+        _revisions = (102, 101, 2);
+
+        Assert.Equal(Fleet, Pass(2));
+    }
+
+    [Fact]
     public void Watches_HaveSentTheNewestRevisionAsAnEvent_AreNotNotified()
     {
         Pass(2);
-        _revisions = (101, 101);
+        _revisions = (101, 101, 1);
         Array.ForEach(_watches[1..], watch => watch.NoteEvents(101));
 
         Assert.Equal(1, Pass(100));

@@ -58,6 +58,28 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Cancel_WhileWatchesWaitForMemory_ReleasesTheWatchAndTheOthersGoOn()
+    {
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = _etcd.Open(EtcdMethods.Watch);
+        await CreateAsync(stream, "large");
+        await CreateAsync(stream, "small");
+        long bytes = Budget.Streams.UsedBytes;
+        await CreateAsync(stream, "large");
+        MemoryLimiter memory = Budget.Responses;
+        MemoryLimiter.Permit[] all = [.. Enumerable.Range(0, 4).Select(_ => memory.TryAcquire(new object(), memory.CapacityBytes / 4)!)];
+        await _etcd.PutAsync("large", LongValue);
+        await _etcd.PutAsync("small", "v");
+        Assert.Equal(1, (await NextAsync(stream)).WatchId);
+
+        await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new() { WatchId = 2 } });
+
+        Assert.True((await NextAsync(stream)).Canceled);
+        await TestServer.UntilAsync(() => Task.FromResult(Budget.Streams.UsedBytes == bytes), "the watch is released");
+        Array.ForEach(all, permit => permit.Dispose());
+        Assert.True(await NextAsync(stream) is { WatchId: 0, Events.Count: 1 });
+    }
+
+    [Fact]
     public async Task Stream_OfManyWatchesThatIsNotRead_StaysWithinTheBacklogAndMissesNothing()
     {
         // Each value counts twice, so these are 15 MiB for a backlog of 6.6 MiB.
