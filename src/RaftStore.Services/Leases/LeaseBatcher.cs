@@ -101,7 +101,9 @@ internal sealed class LeaseBatcher<T>(TimeProvider time, bool gathers, Func<long
             }
 
             _count -= batch.Length;
-            _next = batch.Length == 0 ? null : new Deadline(time, gathers && _count == 0 ? MaxDelay : TimeSpan.Zero);
+
+            // A batch of one shows that nobody is there to wait for. Its caller may go on with another of its connections.
+            _next = batch.Length == 0 ? null : new Deadline(time, gathers && batch.Length > 1 && _count == 0 ? MaxDelay : TimeSpan.Zero);
             return (batch, _next);
         }
     }

@@ -68,13 +68,33 @@ public sealed class LeaseBatcherTests
         Assert.Equal(5, await batcher.AddAsync(5, connection, isUrgent).WaitAsync(Patience));
     }
 
-    /// <summary>Returns a batcher whose connections 1 to 3 have been quiet, and which has just sent a batch for connection 4.</summary>
-    private async Task<LeaseBatcher<long>> WithQuietConnectionsAsync(int quietMs)
+    // Defect: one thread that renewed over many connections in turn waited for each renewal.
+    [Fact]
+    public async Task Requests_OneAtATimeOverQuietConnections_DoNotWait()
     {
         LeaseBatcher<long> batcher = new(_time, gathers: true, SendAsync);
+
+        for (int id = 0; id < 6; id++)
+        {
+            Assert.Equal(id, await batcher.AddAsync(id, connection: id % 3).WaitAsync(Patience));
+            _time.Advance(TimeSpan.FromSeconds(id == 2 ? 10 : 0));
+        }
+    }
+
+    /// <summary>Returns a batcher whose connections 1 to 3 have been quiet, and which has just sent a batch of two for connection 4.</summary>
+    private async Task<LeaseBatcher<long>> WithQuietConnectionsAsync(int quietMs)
+    {
+        List<Task<long>> overlapping = [];
+        LeaseBatcher<long>? batcher = null;
+        batcher = new(_time, gathers: true, ids =>
+        {
+            overlapping.AddRange(ids is [4] ? [batcher!.AddAsync(4, connection: 4), batcher.AddAsync(4, connection: 4)] : []);
+            return SendAsync(ids);
+        });
         await Task.WhenAll(Enumerable.Range(1, 3).Select(id => batcher.AddAsync(id, connection: id))).WaitAsync(Patience);
         _time.Advance(TimeSpan.FromMilliseconds(quietMs));
         await batcher.AddAsync(4, connection: 4).WaitAsync(Patience);
+        await Task.WhenAll(overlapping).WaitAsync(Patience);
         _batches.Clear();
         return batcher;
     }

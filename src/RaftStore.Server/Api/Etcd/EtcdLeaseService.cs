@@ -14,6 +14,9 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     /// <summary>The maximum number of renewals in flight on one stream.</summary>
     private const int MaxRenewals = 1000;
 
+    /// <summary>A response that waits no longer than this for its turn still has the whole TTL, in milliseconds. The leader allows for that delay.</summary>
+    private const int MaxLateMs = Node.LeaseReport.ResponseTimeMs / 2;
+
     /// <summary>The memory overhead of a key or a lease in a response.</summary>
     private const int ItemBytes = 32;
 
@@ -73,16 +76,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         {
             try
             {
-                // Create the response header before renewing the lease, so that the lease is guaranteed to have existed at the header's revision.
-                ResponseHeader header = node.Header();
-                ChangeOutcome outcome = await leases.RenewAsync(call.Service, id);
-                await previous;
-
-                // Report a TTL of 0 if the lease does not exist or the caller may not renew it. Returning an error would end the stream, and the client's other
-                // leases would no longer be renewed.
-                await responses.WriteAsync(outcome.Problem is { } refused && refused.Type != ProblemType.LeaseNotFound && refused.Type != ProblemType.Forbidden
-                    ? throw EtcdErrors.Of(refused)
-                    : new LeaseKeepAliveResponse { Header = header, Id = id, Ttl = (outcome.Result.Lease?.TtlMs ?? 0) / 1000 }, call.Cancelled);
+                await responses.WriteAsync(await RenewInTurnAsync(call, id, previous), call.Cancelled);
             }
             catch
             {
@@ -134,6 +128,29 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             Header = node.HeaderAt(view.Revision),
             Leases = [.. view.Table<LeasesView>().All.Select(lease => new LeaseStatus { Id = lease.Id })],
         };
+    }
+
+    /// <summary>Renews a lease, and waits for the stream's previous response.</summary>
+    private async ValueTask<LeaseKeepAliveResponse> RenewInTurnAsync(EtcdCall call, long id, Task previous)
+    {
+        // Create the response header before renewing the lease, so that the lease is guaranteed to have existed at the header's revision.
+        ResponseHeader header = node.Header();
+        ChangeOutcome outcome = await leases.RenewAsync(call.Service, id);
+        long renewedMs = previous.IsCompleted ? long.MaxValue : node.Host.Clock.NowMs;
+        await previous;
+
+        // A renewal in memory can overtake one that waits for the log. The client counts the TTL from the response, so it gets only the time that is left.
+        long lateMs = node.Host.Clock.NowMs - renewedMs is > MaxLateMs and long waitedMs ? waitedMs : 0;
+        if (outcome.Result.Lease?.TtlMs - lateMs < KvLease.MinTtlMs)
+        {
+            (outcome, lateMs) = (await leases.RenewAsync(call.Service, id), 0);
+        }
+
+        // Report a TTL of 0 if the lease does not exist or the caller may not renew it. Returning an error would end the stream, and the client's other leases
+        // would no longer be renewed.
+        return outcome.Problem is { } refused && refused.Type != ProblemType.LeaseNotFound && refused.Type != ProblemType.Forbidden
+            ? throw EtcdErrors.Of(refused)
+            : new LeaseKeepAliveResponse { Header = header, Id = id, Ttl = (outcome.Result.Lease?.TtlMs - lateMs ?? 0) / 1000 };
     }
 
     /// <summary>Before a long list is copied: waits for its memory, and for a turn among the long reads.</summary>

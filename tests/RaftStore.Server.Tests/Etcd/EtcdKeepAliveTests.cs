@@ -1,0 +1,33 @@
+using RaftStore.Etcd;
+using RaftStore.Server.Tests.Support;
+using static RaftStore.TestKit.EtcdCaller;
+
+namespace RaftStore.Server.Tests.Etcd;
+
+/// <summary>The order of renewals on one stream.</summary>
+public sealed class EtcdKeepAliveTests
+{
+    // Defect: it reported the whole TTL, although the lease had lived for seconds since its renewal.
+    [Fact]
+    public async Task Renewal_InMemoryBehindOneThatWaitsForTheLog_ReportsTheTimeThatIsLeft()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("enable-fault-injection", "true"));
+        using EtcdCaller etcd = new(server.BaseAddress);
+        await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = 7, Ttl = 3600 });
+
+        // A slow machine may send both renewals through the log, so try until it does not.
+        await TestServer.UntilAsync(async () =>
+        {
+            (await server.Client.DeleteAsync("/v1/faults")).Dispose();
+            (await server.Client.PostAsync("/v1/leases/7/keepalive", null)).Dispose();
+            using StringContent stall = new("""{"stallLogMs":400}""", null, "application/json");
+            (await server.Client.PostAsync("/v1/faults", stall)).Dispose();
+            using var renewals = etcd.Open(EtcdMethods.LeaseKeepAlive);
+            await renewals.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = 8 });
+            await renewals.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = 7 });
+
+            Assert.Equal(8, (await NextAsync(renewals)).Id);
+            return (await NextAsync(renewals)).Ttl is > 3000 and < 3600;
+        }, "the second response has a shorter TTL");
+    }
+}
