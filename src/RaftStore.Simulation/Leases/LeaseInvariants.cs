@@ -35,6 +35,9 @@ internal sealed class LeaseInvariants
     // For each lease that nobody has revoked: the true time until which it must live.
     private readonly SortedDictionary<long, long> _promises = [];
 
+    // The same for renewals through the log, counted from their responses. Only the leader of that term knows how late a response was.
+    private readonly Dictionary<long, (long UntilMs, long Term)> _promisesInTerm = [];
+
     // The true time at which each entry was appended.
     private readonly Dictionary<EntryId, long> _appendedMs = [];
 
@@ -91,9 +94,12 @@ internal sealed class LeaseInvariants
         SimAssert.That(core.Term >= sent.Term, $"{machine.Id} confirms a renewal in term {core.Term}, although term {sent.Term} began before it was sent");
         SimAssert.That(sent.Committed is not null, $"{machine.Id} confirms a renewal of lease {id}, which ended before it was sent");
 
-        // A response from the log may be late by any time if there are faults. The runs with services check those responses, without faults.
         bool isLogged = _renewals.GetValueOrDefault(id).Index > sent.Index;
         Promise(id, (isLogged || isDelayed ? sent.SentMs : NowMs) + sent.Lease.TtlMs);
+        if (isLogged && !isDelayed)
+        {
+            _promisesInTerm[id] = (NowMs + sent.Lease.TtlMs, sent.Term);
+        }
 
         bool metCheckpoint = _checkpoints.TryGetValue(id, out EntryId checkpoint) && checkpoint.Index > sent.Index && _appendedMs[checkpoint] < sent.SentMs;
         _world.Coverage.Hit(
@@ -159,6 +165,8 @@ internal sealed class LeaseInvariants
             SimAssert.That(endMs >= untilMs - ToleranceMs, $"lease {id} can end {untilMs - endMs} ms sooner than its holder was told");
             if (lease is null)
             {
+                (long dueMs, long term) = _promisesInTerm.GetValueOrDefault(id);
+                SimAssert.That(term != _committed.Term || NowMs >= dueMs - ToleranceMs, $"lease {id} ends {dueMs - NowMs} ms sooner than its holder was told");
                 _promises.Remove(id);
             }
         }

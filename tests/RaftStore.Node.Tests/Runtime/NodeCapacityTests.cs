@@ -256,16 +256,20 @@ public sealed class NodeCapacityTests
     // Defect: the segments that a log always keeps counted as room for the state. So history filled the rest, and was never compacted.
     [Theory]
     [InlineData(1200)]
-    [InlineData(1000)]
+    [InlineData(900)]
+    [InlineData(700)]
     public void History_OnADiskOfAFewSegments_NeverStopsPutsForGood(int diskKibibytes)
     {
         TestCluster cluster = new(1, segmentBytes: 256 << 10);
         TestNode node = cluster.RunUntilLeader();
         node.Disk.CapacityBytes = diskKibibytes << 10;
 
+        // A snapshot would compress a regular value to almost nothing.
+        string value = new Random(1).GetString("abcdefghijklmnopqrstuvwxyz0123456789", 2000);
+
         for ((int stored, long storedMs) = (0, cluster.NowMs); stored < 600; cluster.Run(100))
         {
-            bool isStored = cluster.Await(cluster.Write(node, "k", new string('x', 2000))).Certainty == WriteCertainty.Applied;
+            bool isStored = cluster.Await(cluster.Write(node, "k", value)).Certainty == WriteCertainty.Applied;
             (stored, storedMs) = isStored ? (stored + 1, cluster.NowMs) : (stored, storedMs);
             Assert.True(cluster.NowMs - storedMs < 30_000, $"puts fail after {stored} of them");
         }
