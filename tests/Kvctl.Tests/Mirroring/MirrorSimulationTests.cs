@@ -20,14 +20,16 @@ public sealed class MirrorSimulationTests
     {
         HashSet<string> covered = [];
         ulong seeds = ulong.Parse(Environment.GetEnvironmentVariable("MIRROR_SEEDS") ?? "6", CultureInfo.InvariantCulture);
-        for (ulong seed = 1; seed <= seeds; seed++)
+        string[] points = ["leased key mirrored", "machine lost power", "mirror's watch compacted", "repeated transaction refused", "zombie fenced"];
+
+        // A change of the simulated code changes every run, so the first seeds may miss a point.
+        for (ulong seed = 1; seed <= seeds || (seed <= 30 && !covered.IsSupersetOf(points)); seed++)
         {
             TestContext.Current.TestOutputHelper!.WriteLine($"mirror seed {seed}");
             covered.UnionWith(await new ClusterPair(seed).RunAsync());
         }
 
-        Assert.All(["leased key mirrored", "machine lost power", "mirror's watch compacted", "repeated transaction refused", "zombie fenced"],
-            point => Assert.Contains(point, covered));
+        Assert.All(points, point => Assert.Contains(point, covered));
     }
 
     private sealed class ClusterPair(ulong seed) : TimeProvider
