@@ -13,10 +13,17 @@ internal static class LockNames
     /// <summary>The prefix of hashed names. To prevent collisions, a user's lock name is always hashed if it begins with this prefix.</summary>
     private const string HashMarker = "sha256:";
 
-    public static string ToStoreName(string prefix, string name)
+    /// <summary>A longer name of a queue is hashed. The rest of the store's limit is left for a caller's id, and for the prefix of a scoped client.</summary>
+    private const int MaxQueueBytes = MaxNameBytes / 2;
+
+    /// <summary>Returns the prefix of a queue's keys. Slashes in the name are escaped, so that no queue contains another.</summary>
+    public static string ToQueue(string prefix, string name) => ToStoreName(
+        prefix, name.Replace("%", "%25", StringComparison.Ordinal).Replace("/", "%2F", StringComparison.Ordinal), MaxQueueBytes) + "/";
+
+    public static string ToStoreName(string prefix, string name, int maxBytes = MaxNameBytes)
     {
         string plain = prefix + name;
-        bool isUsable = plain.Length > 0 && IsValidText(plain, MaxNameBytes) && !name.StartsWith(HashMarker, StringComparison.Ordinal);
+        bool isUsable = plain.Length > 0 && IsValidText(plain, maxBytes) && !name.StartsWith(HashMarker, StringComparison.Ordinal);
         return isUsable ? plain : prefix + HashMarker + Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(name.AsSpan())));
     }
 

@@ -9,8 +9,8 @@ namespace Microsoft.Extensions.DependencyInjection;
 /// <summary>Registers RaftStore's lock provider.</summary>
 public static class RaftStoreDistributedLockExtensions
 {
-    /// <summary>Registers one singleton as <see cref="IDistributedLockProvider"/> and as <see cref="RaftStoreDistributedLockProvider"/>. The provider uses the
-    /// registered <see cref="IRaftStoreClient"/>. The options are validated when the host starts.</summary>
+    /// <summary>Registers one singleton as <see cref="RaftStoreDistributedLockProvider"/>, and as DistributedLock's providers of locks, semaphores and
+    /// reader-writer locks. The provider uses the registered <see cref="IRaftStoreClient"/>. The options are validated when the host starts.</summary>
     public static IServiceCollection AddRaftStoreDistributedLock(this IServiceCollection services, Action<RaftStoreDistributedLockOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);
@@ -20,8 +20,12 @@ public static class RaftStoreDistributedLockExtensions
         services.TryAddSingleton(provider =>
         {
             RaftStoreDistributedLockOptions options = provider.GetRequiredService<IOptions<RaftStoreDistributedLockOptions>>().Value;
+            options.TimeProvider ??= provider.GetService<TimeProvider>();
             return new RaftStoreDistributedLockProvider(provider.GetRaftStoreClient(options.ClientKey), options);
         });
-        return services.AddSingleton<IDistributedLockProvider>(provider => provider.GetRequiredService<RaftStoreDistributedLockProvider>());
+        return services.AddSingleton<IDistributedLockProvider>(Resolve).AddSingleton<IDistributedSemaphoreProvider>(Resolve)
+            .AddSingleton<IDistributedReaderWriterLockProvider>(Resolve).AddSingleton<IDistributedUpgradeableReaderWriterLockProvider>(Resolve);
+
+        static RaftStoreDistributedLockProvider Resolve(IServiceProvider provider) => provider.GetRequiredService<RaftStoreDistributedLockProvider>();
     }
 }

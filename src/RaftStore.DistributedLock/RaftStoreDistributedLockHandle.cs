@@ -4,7 +4,7 @@ using RaftStore.Client;
 
 namespace RaftStore.DistributedLock;
 
-/// <summary>A lock that this process holds. The lock is renewed until the handle or the client is disposed of. Thread-safe.</summary>
+/// <summary>A lock, or a slot of a semaphore, that this process holds. It is renewed until the handle or the client is disposed of. Thread-safe.</summary>
 public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronizationHandle
 {
     private readonly ILockHandle _held;
@@ -13,9 +13,9 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
     private readonly CancellationTokenSource _lost = new();
     private volatile bool _isDisposed;
 
-    internal RaftStoreDistributedLockHandle(ILockHandle held)
+    internal RaftStoreDistributedLockHandle(ILockHandle held, long fencingToken)
     {
-        _held = held;
+        (_held, FencingToken) = (held, fencingToken);
         held.Lost.UnsafeRegister(_ => OnLost(), null);
     }
 
@@ -24,8 +24,9 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
     /// has not yet noticed that it lost the lock.</summary>
     public Fence Fence => _held.Fence;
 
-    /// <summary>A number that increases with each new holder of the lock. Another system can remember the highest token, and refuse lower tokens.</summary>
-    public long FencingToken => _held.Fence.Token;
+    /// <summary>A number that increases with each new holder of the lock. Another system can remember the highest token, and refuse lower tokens. Readers
+    /// and the holders of a semaphore overlap, so their tokens only show the order in which they joined the queue.</summary>
+    public long FencingToken { get; }
 
     /// <summary>Cancelled if the lock cannot be renewed or the client is disposed of. Unless the lock is revoked, this token is cancelled before anybody else
     /// can get the lock. If an operator revokes the lock, the client notices only when it next tries to renew the lock. Disposing of this handle does not
@@ -57,6 +58,8 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
     /// <inheritdoc cref="DisposeAsync"/>
     [SuppressMessage("Usage", "VSTHRD002", Justification = "No await below this captures a synchronization context.")]
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    internal static RaftStoreDistributedLockHandle? Of(QueueTicket? ticket) => ticket is null ? null : new(ticket.Claim, ticket.Position);
 
     private void OnLost()
     {

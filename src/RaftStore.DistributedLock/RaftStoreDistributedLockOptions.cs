@@ -14,6 +14,7 @@ public sealed class RaftStoreDistributedLockOptions
     private const int MaxOwnerBytes = 900;
 
     /// <summary>A prefix that is added to every lock name in the store; at most 512 bytes of UTF-8. The user needs permission to write keys with this prefix.
+    /// Semaphores and reader-writer locks also need permission to read them, and are stored below <c>semaphores/</c> and <c>rwlocks/</c> after the prefix.
     /// By default there is no prefix, so this provider shares its lock names with <c>IRaftStoreClient.Locks</c> and <c>kvctl lock</c>.</summary>
     public string KeyPrefix { get; set; } = "";
 
@@ -27,6 +28,9 @@ public sealed class RaftStoreDistributedLockOptions
 
     /// <summary>The service key of the <c>IRaftStoreClient</c> that <c>AddRaftStoreDistributedLock</c> uses; null for the default client.</summary>
     public object? ClientKey { get; set; }
+
+    /// <summary>The clock for the timeouts of semaphores and reader-writer locks; null for the host's clock, or else the system's.</summary>
+    public TimeProvider? TimeProvider { get; set; }
 
     /// <summary>Describes the first invalid option; null if all are valid.</summary>
     internal string? FindError()

@@ -104,6 +104,9 @@ public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, IAs
 
         Assert.Equal("app/job", Assert.IsType<RaftStoreDistributedLockHandle>(held).Fence.Lock);
         Assert.Null(await node.Client.Locks.TryAcquireAsync("app/job"));
+        Type[] others =
+            [typeof(IDistributedSemaphoreProvider), typeof(IDistributedReaderWriterLockProvider), typeof(IDistributedUpgradeableReaderWriterLockProvider)];
+        Assert.All(others, type => Assert.Same(services.GetRequiredService<IDistributedLockProvider>(), services.GetService(type)));
     }
 
     [Theory]

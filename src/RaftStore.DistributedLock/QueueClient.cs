@@ -1,0 +1,191 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using RaftStore.Client;
+
+namespace RaftStore.DistributedLock;
+
+/// <summary>Joins the queues of semaphores and reader-writer locks (ADR 46). Thread-safe.</summary>
+/// <remarks>A caller first takes a claim: a lock with a unique name. The claim gives the caller a lease that the client renews, and a fence. The caller's key
+/// in the queue has that lease, so releasing the claim also leaves the queue.</remarks>
+/// <param name="scheduler">Resumes the waiters. The simulator passes its own.</param>
+/// <param name="newId">Returns a name that no other caller has. The simulator passes its own.</param>
+internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, TimeProvider clock, TaskScheduler scheduler, Func<string> newId)
+{
+    /// <summary>The most keys that joining a queue returns. With the longest names, the response stays below the 16 KiB that the store keeps for a
+    /// retry.</summary>
+    private const int MaxKeysReturned = 8;
+
+    /// <summary>How long a caller that gives up waits for its key to be deleted. A slower deletion continues in the background.</summary>
+    private static readonly TimeSpan LeaveTimeout = TimeSpan.FromMilliseconds(500);
+
+    private readonly QueueWatcher _watcher = new(client, clock, scheduler);
+
+    public QueueClient(IRaftStoreClient client, LockOptions options, TimeProvider clock)
+        : this(client, options, clock, TaskScheduler.Default, () => RandomNumberGenerator.GetHexString(16, lowercase: true))
+    {
+    }
+
+    /// <summary>Waits until the caller is admitted. A waiter whose claim is lost joins the queue again, at the end.</summary>
+    /// <param name="timeout">Limits only the wait for other callers or for the cluster, so even the shortest timeout acquires what is free.</param>
+    /// <returns>Null if the timeout passed.</returns>
+    public async Task<QueueTicket?> TryAcquireAsync(QueueRule rule, TimeSpan timeout, CancellationToken caller)
+    {
+        using CancellationTokenSource expiry = new(timeout, clock);
+        bool waits = timeout != TimeSpan.Zero;
+        while (true)
+        {
+            caller.ThrowIfCancellationRequested();
+            try
+            {
+                // A caller that does not wait is refused only by this read. If it loses a race for the last slot, its own key may make another caller
+                // give up. So it reads again after leaving, and takes a slot that has become free.
+                if (!waits && await client.CountAsync(rule.Conflicts, caller).ConfigureAwait(false) >= rule.Limit)
+                {
+                    return null;
+                }
+
+                if (await JoinAsync(rule, waits, expiry.Token, caller).ConfigureAwait(false) is { } ticket)
+                {
+                    return ticket;
+                }
+            }
+            catch (RaftStoreException e) when (!expiry.IsCancellationRequested
+                && (e.IsTransient || e.Code is RaftStoreErrorCode.FenceFailed or RaftStoreErrorCode.Compacted))
+            {
+                // The key is gone with its claim, even if the write is still on its way.
+            }
+
+            caller.ThrowIfCancellationRequested();
+            if (waits && expiry.IsCancellationRequested)
+            {
+                return null;
+            }
+
+            await Task.Delay(waits ? QueueWatcher.RetryDelay : TimeSpan.Zero, clock, CancellationToken.None).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Adds a writer's key to the claim of an upgradeable read lock, and waits for the readers ahead of it.</summary>
+    /// <remarks>Waiting writers are behind the upgradeable reader, and so are the readers that wait for them. Waiting for those readers would deadlock, so
+    /// the upgrade takes the position of the first waiting writer. No reader behind that position has been admitted.</remarks>
+    /// <returns>False if the timeout passed. The read lock is still held.</returns>
+    /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.FenceFailed"/>: the read lock is lost.</exception>
+    public async Task<bool> TryUpgradeAsync(string queue, ILockHandle claim, TimeSpan timeout, CancellationToken caller)
+    {
+        using CancellationTokenSource expiry = new(timeout, clock);
+        (QueueRule rule, QueueRule reader) = (QueueRule.Upgrade(queue), QueueRule.Read(queue));
+        string key = rule.KeyPrefix + newId();
+        Task<TxnResult>? put = null;
+        bool isUpgraded = false;
+        try
+        {
+            while (true)
+            {
+                IReadOnlyList<StoreEntry> entries = (await client.ListAsync(KeyRange.Prefix(queue), caller).ConfigureAwait(false)).Entries;
+                StoreEntry? writer = entries.Where(reader.ConflictsWith).MinBy(QueueRule.PositionOf);
+                long position = writer is null ? long.MaxValue : QueueRule.PositionOf(writer);
+                bool isFree = !entries.Any(entry => rule.IsAhead(entry, position));
+                if (!isFree && expiry.IsCancellationRequested)
+                {
+                    return false;
+                }
+
+                // The conditions keep both the position and isFree true until the put.
+                TxnBuilder txn = writer is not null ? client.Txn().IfExists(writer.Key)
+                    : isFree ? client.Txn().IfAbsent(reader.Conflicts).IfAbsent(rule.Conflicts) : client.Txn().IfAbsent(reader.Conflicts);
+                ByteSequence value = writer is null ? "" : position.ToString(CultureInfo.InvariantCulture);
+
+                // The put is never cancelled, or it could arrive after the deletion that undoes it.
+                put = txn.Fenced(claim).Put(key, value, lease: claim.Lease).CommitAsync(CancellationToken.None);
+                if (await put.WaitAsync(caller).ConfigureAwait(false) is { Succeeded: true } joined)
+                {
+                    bool isAdmitted = isFree || await WaitAsync(rule, key, joined.Revision, claim, expiry.Token, caller).ConfigureAwait(false);
+                    isUpgraded = isAdmitted && !claim.Lost.IsCancellationRequested;
+                    bool hasTimedOut = expiry.IsCancellationRequested && !claim.Lost.IsCancellationRequested;
+                    return isUpgraded || hasTimedOut ? isUpgraded : throw ReadLockLost();
+                }
+            }
+        }
+        finally
+        {
+            if (put is not null && !isUpgraded)
+            {
+                await LeaveAsync(WithdrawAsync(key, put, claim.Lost)).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private static RaftStoreException ReadLockLost() =>
+        new(RaftStoreErrorCode.FenceFailed, WriteOutcome.NotApplied, "The read lock was lost during its upgrade. Dispose of it, and acquire it again.");
+
+    /// <returns>Null if the caller was not admitted, and has left the queue.</returns>
+    private async Task<QueueTicket?> JoinAsync(QueueRule rule, bool waits, CancellationToken expiry, CancellationToken caller)
+    {
+        string key = rule.KeyPrefix + newId();
+        if (await client.Locks.TryAcquireAsync(key, TimeSpan.Zero, options, caller).ConfigureAwait(false) is not { } claim)
+        {
+            return null;
+        }
+
+        QueueTicket? ticket = null;
+        try
+        {
+            // A transaction cannot count keys. But it can keep a caller that does not wait out of a lock's queue, where the key would block others.
+            TxnBuilder txn = !waits && rule.Limit == 1 ? client.Txn().IfAbsent(rule.Conflicts) : client.Txn();
+            TxnResult joined = await txn.Fenced(claim).Get(rule.Conflicts, Math.Min(rule.Limit, MaxKeysReturned))
+                .Put(key, default(ByteSequence), lease: claim.Lease).CommitAsync(caller).ConfigureAwait(false);
+            bool isAdmitted = joined.Succeeded && (await HasRoomAsync(rule, joined, caller).ConfigureAwait(false)
+                || await WaitAsync(rule, key, joined.Revision, claim, expiry, caller).ConfigureAwait(false));
+            return ticket = isAdmitted && !claim.Lost.IsCancellationRequested ? new QueueTicket(claim, joined.Revision) : null;
+        }
+        finally
+        {
+            if (ticket is null)
+            {
+                await LeaveAsync(claim.DisposeAsync().AsTask()).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Whether a caller was admitted when it joined. All keys that existed then are ahead of it.</summary>
+    private async Task<bool> HasRoomAsync(QueueRule rule, TxnResult joined, CancellationToken caller)
+    {
+        TxnOperationResult ahead = joined.Operations[0];
+        return ahead.Entries.Count < rule.Limit && (!ahead.HasMore
+            || await client.CountAsync(rule.Conflicts, new ListOptions { Revision = joined.Revision - 1 }, caller).ConfigureAwait(false) < rule.Limit);
+    }
+
+    /// <returns>False if the timeout passed, or the claim or the key is lost.</returns>
+    private async Task<bool> WaitAsync(QueueRule rule, string key, long revision, ILockHandle claim, CancellationToken expiry, CancellationToken caller)
+    {
+        using CancellationTokenSource any = CancellationTokenSource.CreateLinkedTokenSource(caller, expiry, claim.Lost);
+        bool isAdmitted = await _watcher.WaitAsync(rule, key, revision, any.Token).ConfigureAwait(false);
+        caller.ThrowIfCancellationRequested();
+        return isAdmitted;
+    }
+
+    /// <summary>Deletes the key of a failed upgrade. The key blocks readers, so this retries until it succeeds or the key's lease ends.</summary>
+    private async Task WithdrawAsync(string key, Task put, CancellationToken lost)
+    {
+        await put.WaitAsync(lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        while (!lost.IsCancellationRequested)
+        {
+            try
+            {
+                await client.DeleteAsync(key, lost).ConfigureAwait(false);
+                return;
+            }
+            catch (Exception e) when (e is IRaftStoreFailure)
+            {
+                await Task.Delay(QueueWatcher.RetryDelay, clock, CancellationToken.None).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async Task LeaveAsync(Task cleanup) => await cleanup.WaitAsync(LeaveTimeout, clock).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+}
+
+/// <summary>A caller that was admitted.</summary>
+/// <param name="Claim">Disposing of the claim leaves the queue.</param>
+/// <param name="Position">The revision at which the caller joined the queue.</param>
+internal sealed record QueueTicket(ILockHandle Claim, long Position);
