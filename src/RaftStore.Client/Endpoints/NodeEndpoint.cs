@@ -21,6 +21,12 @@ internal sealed class NodeEndpoint(Uri address, bool isSeed)
     /// <summary>False if the node is unreachable, or has lost contact with the leader that another node reports.</summary>
     public bool IsHealthy { get; set; } = isSeed;
 
+    /// <summary>How the node last failed, as a phrase that follows its address; null once it has responded.</summary>
+    public string? Failure { get; set; }
+
+    /// <summary>If another cluster responded to the last probe: which one, and what to do. Otherwise null.</summary>
+    public string? OtherCluster { get; set; }
+
     public bool HasResponded { get; set; }
 
     /// <summary>The node's name, leader and term in its last response. An unknown Raft term is 0.</summary>
@@ -30,9 +36,6 @@ internal sealed class NodeEndpoint(Uri address, bool isSeed)
 
     /// <summary>After a request times out on this node, other nodes are preferred until this time.</summary>
     public TimeSpan AvoidedUntil { get; set; }
-
-    /// <summary>Null until a multiplexed request has shown whether the address accepts HTTP/2.</summary>
-    public bool? SpeaksHttp2 { get; set; }
 
     public bool IsProbing { get; set; }
 

@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>Combines concurrent linearizable gets. While a few requests are in flight, further gets are queued, and then sent as one read-only transaction. The
-/// gets stay linearizable, because the transaction is sent after all of them began. No get is delayed by a timer to fill a batch. If a batch fails, its gets
+/// <summary>Combines concurrent linearizable gets. While a few requests are in flight, further gets are queued, and then sent as read-only transactions. The
+/// gets stay linearizable, because a transaction is sent after all of them began. No get is delayed by a timer to fill a batch. If a batch fails, its gets
 /// are retried separately.</summary>
 /// <remarks>Thread-safe.</remarks>
 /// <param name="send">Sends one get, with a time limit.</param>
@@ -10,8 +10,17 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
     /// <summary>The maximum number of requests in flight before further gets are queued.</summary>
     private const int MaxInFlight = 2;
 
+    /// <summary>This many queued gets are sent at once, without waiting for a response. So a burst from idle takes one round trip instead of two.</summary>
+    private const int EarlyBatchKeys = 64;
+
+    /// <summary>The maximum number of requests in flight, including early batches.</summary>
+    private const int MaxInFlightInBurst = 6;
+
     /// <summary>The server's limit of operations in a transaction.</summary>
     private const int MaxKeys = 128;
+
+    /// <summary>The maximum number of queued gets. Further gets are sent separately, and the <see cref="CallQueue"/> limits how long they wait.</summary>
+    private const int MaxQueued = 256 * MaxKeys;
 
     /// <summary>The size limit of a key or value in a batch. A large key or value gains nothing from batching, and would delay the other gets in its
     /// batch.</summary>
@@ -25,17 +34,19 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
     private static readonly TimeSpan PauseTime = TimeSpan.FromSeconds(5);
 
     private readonly object _gate = new();
-    private List<Waiter> _queue = [];
+    private readonly Queue<Waiter> _queue = [];
     private int _inFlight;
     private TimeSpan _sentAt;
+    private TimeSpan _servedAt;
     private TimeSpan _pausedUntil;
 
     public async Task<StoreEntry?> GetAsync(ByteSequence key, CancellationToken caller)
     {
         TimeSpan startedAt = context.Now;
-        if (Enter(key, startedAt, out bool hasSlot) is { } waiter)
+        if (Enter(key, startedAt, out bool hasSlot, out List<Waiter>? early) is { } waiter)
         {
-            await ((Task)waiter.Task.WaitAsync(caller)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            _ = SendAsync(early);
+            await ((Task)waiter.Task.OnPool().WaitAsync(caller)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (waiter.Task is { IsCompletedSuccessfully: true, Result: true })
             {
                 return waiter.Entry;
@@ -56,14 +67,16 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         }
     }
 
-    private TimeSpan Left(TimeSpan startedAt) => context.Options.Timeout - (context.Now - startedAt);
+    /// <summary>The time that a get has left. As in the <see cref="CallQueue"/>, waiting does not count while the batches ahead succeed.</summary>
+    private TimeSpan Left(TimeSpan startedAt) => context.Options.Timeout - (context.Now - ClientContext.Max(startedAt, _servedAt));
 
+    /// <param name="early">A batch to send now; null for none.</param>
     /// <returns>The queued get; null if the get must be sent separately.</returns>
-    private Waiter? Enter(ByteSequence key, TimeSpan now, out bool hasSlot)
+    private Waiter? Enter(ByteSequence key, TimeSpan now, out bool hasSlot, out List<Waiter>? early)
     {
         lock (_gate)
         {
-            hasSlot = _inFlight < MaxInFlight;
+            (hasSlot, early) = (_inFlight < MaxInFlight, null);
             if (hasSlot)
             {
                 (_inFlight, _sentAt) = (_inFlight + 1, now);
@@ -71,13 +84,19 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
             }
 
             // Bypass the queue if the key is empty or too long, the queue is full, batching is paused, or the requests in flight have stalled.
-            if (key.Length is 0 or > MaxItemBytes || _queue.Count == MaxKeys || now < _pausedUntil || now - _sentAt > AttemptTimeoutMonitor.StallTime)
+            if (key.Length is 0 or > MaxItemBytes || _queue.Count == MaxQueued || now < _pausedUntil || now - _sentAt > AttemptTimeoutMonitor.StallTime)
             {
                 return null;
             }
 
-            _queue.Add(new Waiter(key, now));
-            return _queue[^1];
+            Waiter waiter = new(key, now);
+            _queue.Enqueue(waiter);
+            if (_queue.Count >= EarlyBatchKeys && _inFlight < MaxInFlightInBurst)
+            {
+                (_inFlight, early) = (_inFlight + 1, TakeBatch());
+            }
+
+            return waiter;
         }
     }
 
@@ -89,16 +108,31 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         lock (_gate)
         {
             _pausedUntil = pauses ? context.Now + PauseTime : _pausedUntil;
+            while (pauses && _queue.TryDequeue(out Waiter? waiter))
+            {
+                waiter.SetResult(false);
+            }
+
             if (_queue.Count == 0)
             {
                 _inFlight--;
                 return null;
             }
 
-            List<Waiter> batch = _queue;
-            (_queue, _sentAt) = ([], context.Now);
-            return batch;
+            return TakeBatch();
         }
+    }
+
+    private List<Waiter> TakeBatch()
+    {
+        List<Waiter> batch = new(Math.Min(_queue.Count, MaxKeys));
+        while (batch.Count < MaxKeys && _queue.TryDequeue(out Waiter? waiter))
+        {
+            batch.Add(waiter);
+        }
+
+        _sentAt = context.Now;
+        return batch;
     }
 
     private async Task SendAsync(List<Waiter>? batch)
@@ -129,6 +163,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
                 batch[i].Entry = results[i].Get!.Items is [var item] ? StoreEntry.Of(item) : null;
             }
 
+            _servedAt = context.Now;
             return true;
         }
         catch (Exception e)

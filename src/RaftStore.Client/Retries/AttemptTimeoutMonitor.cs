@@ -21,7 +21,6 @@ internal sealed class AttemptTimeoutMonitor
     private readonly HashSet<CallAttempt> _running = [];
     private readonly ClientContext _context;
     private readonly EndpointSet _endpoints;
-    private readonly NodeProber _prober;
     private readonly ITimer _timer;
     private TimeSpan _period = Timeout.InfiniteTimeSpan;
     private TimeSpan _suspiciousUntil;
@@ -32,9 +31,11 @@ internal sealed class AttemptTimeoutMonitor
     public AttemptTimeoutMonitor(ClientContext context, EndpointSet endpoints, HttpTransport transport)
     {
         (_context, _endpoints) = (context, endpoints);
-        _prober = new NodeProber(context, endpoints, transport, this);
+        Prober = new NodeProber(context, endpoints, transport, this);
         _timer = context.CreateTimer(OnTick);
     }
+
+    public NodeProber Prober { get; }
 
     /// <summary>Whether the client is being disposed of.</summary>
     public bool IsClosing => _isClosing;
@@ -88,7 +89,7 @@ internal sealed class AttemptTimeoutMonitor
             (_isClosing, _isClosed) = (true, includingCleanup);
             foreach (CallAttempt attempt in _running.Where(attempt => HasEnded(attempt.Call)))
             {
-                _ = attempt.CancelAsync();
+                _ = ClientRuntime.CancelAsync(attempt);
             }
 
             if (includingCleanup)
@@ -110,7 +111,7 @@ internal sealed class AttemptTimeoutMonitor
             TimeSpan now = _context.Now;
             HashSet<NodeEndpoint> streaming = [];
             bool isStalled = Inspect(now, streaming);
-            TimeSpan? wanted = _prober.Run(now, isStalled, streaming) switch { ProbeUrgency.Urgent => Tick, ProbeUrgency.Background => IdleTick, _ => null };
+            TimeSpan? wanted = Prober.Run(now, isStalled, streaming) switch { ProbeUrgency.Urgent => Tick, ProbeUrgency.Background => IdleTick, _ => null };
             lock (_running)
             {
                 bool isBusy = now < _suspiciousUntil || _running.Any(attempt => !IsOpenEnded(attempt));
@@ -143,7 +144,7 @@ internal sealed class AttemptTimeoutMonitor
                 if (!attempt.IsCancellationRequested && (now >= attempt.Limit || (isOld && (attempt.IsMoved = ShouldMove(attempt)))))
                 {
                     // CancelAsync runs the cancellation callbacks on the thread pool, not under this lock.
-                    _ = attempt.CancelAsync();
+                    _ = ClientRuntime.CancelAsync(attempt);
                 }
             }
 

@@ -9,7 +9,7 @@ internal sealed class Backoff(TimeSpan first, int maxGrowth)
     /// <summary>Returns a random delay of 50 to 100 % of the current backoff, then doubles the backoff up to its limit.</summary>
     public TimeSpan Next()
     {
-        TimeSpan delay = _next * (0.5 + (Random.Shared.NextDouble() / 2));
+        TimeSpan delay = _next * (0.5 + (ClientRuntime.Random.NextDouble() / 2));
         _next = TimeSpan.FromTicks(Math.Min(_next.Ticks * 2, _longest.Ticks));
         return delay;
     }

@@ -42,6 +42,16 @@ internal sealed class CallAttempt : CancellationTokenSource
     /// <summary>The connection pool in which this attempt holds a slot for a long-running request; null for none.</summary>
     public ConnectionPool? Pool { get; set; }
 
+    /// <summary>Records that the request may reach the node from now on. A write that must not be repeated can no longer go to another node, so it waits for
+    /// this one until the call times out.</summary>
+    public void BeginSending()
+    {
+        if (Call.MustNotRepeat)
+        {
+            Limit = Call.Deadline;
+        }
+    }
+
     public void End()
     {
         _caller.Unregister();

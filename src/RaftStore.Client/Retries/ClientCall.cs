@@ -5,12 +5,16 @@ internal sealed class ClientCall(ApiRequest request, TimeSpan deadline, Cancella
 {
     public ApiRequest Request => request;
 
-    public TimeSpan Deadline => deadline;
+    /// <summary>When the call times out. Only the <see cref="CallQueue"/> moves it, before the first attempt.</summary>
+    public TimeSpan Deadline { get; set; } = deadline;
 
     public CancellationToken Caller => caller;
 
     /// <summary>The node of the latest attempt.</summary>
     public NodeEndpoint? Node { get; set; }
+
+    /// <summary>The cluster id that the latest attempt carried; null while unknown, and for a request that targets a specific node.</summary>
+    public string? ClusterId { get; set; }
 
     public int Attempts { get; set; }
 
@@ -20,6 +24,9 @@ internal sealed class ClientCall(ApiRequest request, TimeSpan deadline, Cancella
     /// <summary>The call's credentials. The credentials must not change while a write's outcome is unknown, because the server deduplicates writes per
     /// account.</summary>
     public Task<RaftStoreCredentials?>? Credentials { get; set; }
+
+    /// <summary>Whether the call ended because of credentials that are expected to be renewed.</summary>
+    public bool AwaitsCredentials { get; set; }
 
     /// <summary>The value of the Authorization header; null for none.</summary>
     public string? Authorization { get; set; }

@@ -15,6 +15,16 @@ internal sealed class RequestRunner : IAsyncDisposable
     /// nodes.</summary>
     private static readonly TimeSpan DiscoveryWait = TimeSpan.FromMilliseconds(300);
 
+    /// <summary>How long watches and lock waits pause between attempts with refused credentials. A node asks its leader about each refusal.</summary>
+    private static readonly TimeSpan RefusalDelay = TimeSpan.FromSeconds(1);
+
+    /// <summary>How many calls of each lane run at a time. The lanes that share a connection must fit into the 512 streams that every node allows. Writes get
+    /// the most, because they take longest, and concurrent gets share requests.</summary>
+    private static readonly (CallLane Lane, int Count)[] MaxCalls =
+    [
+        (CallLane.Writes, 256), (CallLane.Reads, 96), (CallLane.StaleReads, 64), (CallLane.Housekeeping, 64), (CallLane.Watches, 64), (CallLane.Heartbeats, 64),
+    ];
+
     private readonly ClientContext _context;
     private readonly HttpTransport _transport;
     private readonly AttemptTimeoutMonitor _monitor;
@@ -22,6 +32,8 @@ internal sealed class RequestRunner : IAsyncDisposable
     private readonly CredentialSource _credentials;
     private readonly WriteSessionProvider _sessions;
     private readonly MemberDiscovery? _discovery;
+    private readonly Dictionary<CallLane, CallQueue> _queues;
+    private readonly RetryBudget _budget;
     private readonly object _gate = new();
     private volatile Task _writeBarrier = Task.CompletedTask;
     private volatile bool _hasStartedDiscovery;
@@ -32,16 +44,26 @@ internal sealed class RequestRunner : IAsyncDisposable
         Endpoints = new EndpointSet(context);
         _transport = new HttpTransport(context);
         _monitor = new AttemptTimeoutMonitor(context, Endpoints, _transport);
-        _cluster = new ClusterIdGuard(context, _transport, Endpoints, _monitor);
-        _credentials = new CredentialSource(context.Options);
+        Restores = new RestoreFollower(context, _transport, Endpoints, _monitor);
+        _monitor.Prober.Responded += Restores.Observe;
+        _cluster = new ClusterIdGuard(context, _transport, Endpoints, _monitor, Restores);
+        _credentials = new CredentialSource(context);
         _sessions = new WriteSessionProvider(context, this);
         _discovery = context.Options.DiscoverMembers || context.Options.Zone is not null ? new MemberDiscovery(context, this) : null;
         _hasStartedDiscovery = _discovery is null;
+        _queues = MaxCalls.ToDictionary(limit => limit.Lane, limit => new CallQueue(context, _monitor, limit.Count));
+        _budget = new RetryBudget(context);
+        Restores.Superseded += _sessions.Reset;
         Endpoints.Disturbed += _monitor.Suspect;
         Endpoints.Disturbed += () => _discovery?.Hurry();
     }
 
     public EndpointSet Endpoints { get; }
+
+    /// <summary>The headers that identify this client and its cluster; each is null while unknown.</summary>
+    public (string? Authorization, string? ClusterId) Identity => (_credentials.Authorization, _context.Cluster.Id);
+
+    public RestoreFollower Restores { get; }
 
     /// <summary>Ends all running and later calls, except those that release locks and sessions.</summary>
     public void EndCalls()
@@ -73,7 +95,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     {
         lock (_gate)
         {
-            _writeBarrier = Task.WhenAll(_writeBarrier, task.ContinueWith(static ended => ended.Exception, TaskScheduler.Default));
+            _writeBarrier = Task.WhenAll(_writeBarrier, ClientRuntime.After(task, static ended => ended.Exception));
         }
     }
 
@@ -88,7 +110,7 @@ internal sealed class RequestRunner : IAsyncDisposable
 
     /// <summary>Waits before an operation is repeated. The wait ends early if the caller cancels or the client is disposed of.</summary>
     public Task PauseAsync(CancellationToken caller) =>
-        DelayAsync(new ClientCall(ApiRequest.Get(""), TimeSpan.MaxValue, caller), _context.Options.RetryDelay);
+        DelayAsync(new ClientCall(ApiRequest.Get(""), TimeSpan.MaxValue, caller), _credentials.AwaitsRenewal ? RefusalDelay : _context.Options.RetryDelay);
 
     /// <summary>Retries until a node gives a final response: a success, or a refusal that a retry would not change.</summary>
     /// <exception cref="RaftStoreException">There was no final response in time, or the outcome of a write is unknown.</exception>
@@ -104,8 +126,16 @@ internal sealed class RequestRunner : IAsyncDisposable
         ClientCall call = new(request, startedAt + ClientContext.Min(_context.Options.Timeout, timeout) + request.Wait, caller);
         using Activity? activity = RaftStoreTelemetry.Start(request);
         (ApiResponse? response, string? error) = (null, null);
+        CallQueue? entered = null;
         try
         {
+            if (_queues.TryGetValue(request.Lane, out CallQueue? queue) && !await queue.EnterAsync(call).ConfigureAwait(false))
+            {
+                ThrowIfInterrupted(call);
+                throw queue.TimedOut();
+            }
+
+            entered = queue;
             RetrySchedule? retries = null;
             for (NodeEndpoint? next = null; ;)
             {
@@ -115,6 +145,7 @@ internal sealed class RequestRunner : IAsyncDisposable
                     await PrepareAsync(call).ConfigureAwait(false);
                 }
 
+                Restores.Bind(call);
                 bool isDirect = request.OnlyEndpoint is not null;
                 NodeEndpoint node = call.Node = isDirect ? new NodeEndpoint(request.OnlyEndpoint!, isSeed: true) : next ?? Endpoints.First(request);
                 CallAttempt attempt = _monitor.Begin(call, isDirect ? null : node, LimitOf(call, retries));
@@ -123,17 +154,28 @@ internal sealed class RequestRunner : IAsyncDisposable
                 Observe(attempt, result);
                 if (result.Response is { } final && IsFinal(call, final) && !MayRenew(call, final, retries))
                 {
+                    if (retries is { HasUsedBudget: true })
+                    {
+                        _budget.Reward();
+                    }
+
+                    _credentials.Observe(call, final);
                     response = final;
                     error = final.IsConclusive ? null : final.Code.ToString();
                     return final;
                 }
 
-                next = await RetryAsync(attempt, result, retries ??= new RetrySchedule(_context, Endpoints, call)).ConfigureAwait(false);
+                next = await RetryAsync(attempt, result, retries ??= new RetrySchedule(_context, Endpoints, _budget, call)).ConfigureAwait(false);
             }
         }
         catch (Exception e)
         {
             error = e is RaftStoreException failure ? failure.Code.ToString() : e.GetType().Name;
+            if (request.OnlyEndpoint is null && Explain(e) is { } explained)
+            {
+                throw explained;
+            }
+
             throw;
         }
         finally
@@ -145,6 +187,7 @@ internal sealed class RequestRunner : IAsyncDisposable
                 write.Session.End(write, isConfirmed);
             }
 
+            entered?.Leave(call, response);
             RaftStoreTelemetry.End(activity, call, _context.Now - startedAt, error);
         }
     }
@@ -163,11 +206,30 @@ internal sealed class RequestRunner : IAsyncDisposable
     /// session. Such a retry is therefore allowed only if the write is idempotent or was certainly not applied.</summary>
     private bool MayRenew(ClientCall call, ApiResponse response, RetrySchedule? retries) => response.Code switch
     {
-        RaftStoreErrorCode.Unauthenticated => _credentials.CanRefresh && !call.Request.IsAnonymous && retries?.HasRefreshedCredentials != true
-            && (call.Outcome == WriteOutcome.NotApplied || call.Request.IsRepeatable),
+        RaftStoreErrorCode.Unauthenticated or RaftStoreErrorCode.Forbidden => !call.Request.IsAnonymous && retries?.HasRefreshedCredentials != true
+            && (call.Outcome == WriteOutcome.NotApplied || call.Request.IsRepeatable) && _credentials.TryRenew(call, response),
         RaftStoreErrorCode.SessionExpired => call.SessionWrite is not null && retries?.HasReplacedSession != true && call.Outcome == WriteOutcome.NotApplied,
         _ => false,
     };
+
+    /// <summary>Names the real cause of an outage, which the call's own attempts may not show; null if there is nothing to add.</summary>
+    private RaftStoreException? Explain(Exception error)
+    {
+        if (error is not RaftStoreException { Code: RaftStoreErrorCode.Timeout or RaftStoreErrorCode.Unreachable, Status: null, Detail: { } detail } e)
+        {
+            return null;
+        }
+
+        string? certificates = Endpoints.CertificateProblem;
+        return certificates is null && (e.Code != RaftStoreErrorCode.Timeout || !_context.WarnIfStarved()) ? null : new RaftStoreException(
+            certificates is null ? e.Code : RaftStoreErrorCode.Unreachable, e.Outcome,
+            certificates ?? $"The nodes may be healthy: {ThreadPoolMonitor.Starvation}. That can be why {detail}", e.InnerException)
+        {
+            Detail = certificates ?? detail,
+            Endpoint = e.Endpoint,
+            Attempts = e.Attempts,
+        };
+    }
 
     private void ThrowIfInterrupted(ClientCall call)
     {
@@ -197,7 +259,7 @@ internal sealed class RequestRunner : IAsyncDisposable
             call.Authorization = credentials.Result?.Authorization;
         }
 
-        if ((request.OnlyEndpoint is null && !(_cluster.IsVerified && _hasStartedDiscovery)) || !BarrierOf(call).IsCompleted)
+        if ((request.OnlyEndpoint is null && !(_cluster.IsVerified && _hasStartedDiscovery && !Restores.IsSwitching)) || !BarrierOf(call).IsCompleted)
         {
             return false;
         }
@@ -225,6 +287,7 @@ internal sealed class RequestRunner : IAsyncDisposable
             if (call.Request.OnlyEndpoint is null)
             {
                 await _cluster.VerifyAsync(call, wait.Token).ConfigureAwait(false);
+                await Restores.WaitAsync(call, wait.Token).ConfigureAwait(false);
                 await StartDiscoveryAsync(call, wait.Token).ConfigureAwait(false);
             }
 
@@ -260,7 +323,7 @@ internal sealed class RequestRunner : IAsyncDisposable
             Task first = _discovery!.StartAsync();
             if (Endpoints.All.Length == 1)
             {
-                await first.WaitAsync(DiscoveryWait, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await first.WaitAsync(DiscoveryWait, ClientRuntime.SystemClock, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -282,13 +345,13 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
-    /// <summary>Returns the deadline of an attempt.</summary>
+    /// <summary>Returns the deadline of an attempt. <see cref="CallAttempt.BeginSending"/> extends it for a write that must not be repeated.</summary>
     private TimeSpan LimitOf(ClientCall call, RetrySchedule? retries)
     {
         ApiRequest request = call.Request;
         TimeSpan timeout = (ClientContext.Min(_context.Options.AttemptTimeout, request.AttemptTimeout) * (1 << Math.Min(retries?.Timeouts ?? 0, 10)))
             + TimeSpan.FromSeconds(request.Body.Length / BodyBytesPerSecond) + request.Wait;
-        return call.MustNotRepeat ? call.Deadline : ClientContext.Min(_context.Now + timeout, call.Deadline);
+        return ClientContext.Min(_context.Now + timeout, call.Deadline);
     }
 
     /// <summary>Updates the node's circuit breaker. Cancelled calls count too, so that the client switches to another node even if its callers have short
@@ -303,9 +366,9 @@ internal sealed class RequestRunner : IAsyncDisposable
         if (result.Response is { IsOfAnotherCluster: false, IsFromFailedProxy: false } response)
         {
             Endpoints.Observe(node, response);
-            if (_transport.ClusterId is null)
+            if (_context.Cluster.Id is null)
             {
-                _transport.Learn(response.ClusterId);
+                _context.Cluster.Learn(response.ClusterId);
             }
 
             if (response.Status < 500)
@@ -321,6 +384,11 @@ internal sealed class RequestRunner : IAsyncDisposable
         {
             _monitor.Suspect();
         }
+
+        if (result.Response is not null)
+        {
+            Restores.Observe(result.Response);
+        }
     }
 
     /// <summary>Records a failed attempt, and waits until the next one may begin.</summary>
@@ -332,6 +400,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         failures.Add(call.Node!.Address, result);
         ThrowIfInterrupted(call);
         ClientLog.AttemptFailed(_context.Log, call.Attempts, call.Request.Operation, call.Node.Origin, result.Describe());
+        _queues.GetValueOrDefault(call.Request.Lane)?.NoteFailure($"{call.Node.Address.Authority} {result.Response?.Problem.Detail ?? result.Describe()}");
         if (call.MustNotRepeat && result.Response is null && result.MayHaveBeenSent)
         {
             throw failures.GiveUp(call);
@@ -339,7 +408,7 @@ internal sealed class RequestRunner : IAsyncDisposable
 
         switch (result.Response?.Code)
         {
-            case RaftStoreErrorCode.Unauthenticated:
+            case RaftStoreErrorCode.Unauthenticated or RaftStoreErrorCode.Forbidden:
                 (call.Credentials, retries.HasRefreshedCredentials) = (_credentials.GetAsync(refused: call.Credentials), true);
                 return null;
             case RaftStoreErrorCode.SessionExpired when call.SessionWrite is { } write:
@@ -358,7 +427,14 @@ internal sealed class RequestRunner : IAsyncDisposable
 
         (NodeEndpoint? next, TimeSpan delay) = retries.Next(failures, attempt.IsMoved);
         await DelayAsync(call, delay).ConfigureAwait(false);
-        return next;
+
+        // A call that moves to a better node takes load off the old one, so it needs no token.
+        while (!attempt.IsMoved && retries.Throttle(failures) is { } pause)
+        {
+            await DelayAsync(call, pause).ConfigureAwait(false);
+        }
+
+        return next is not null && Endpoints.IsUsable(next, call.Request) ? next : null;
     }
 
     private async Task DelayAsync(ClientCall call, TimeSpan delay)
@@ -366,7 +442,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         if (delay > TimeSpan.Zero)
         {
             CallAttempt wait = _monitor.Begin(call, node: null, call.Deadline);
-            await Task.Delay(delay, _context.Options.TimeProvider, wait.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ClientRuntime.Delay(delay, _context.Options.TimeProvider, wait.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             wait.End();
         }
 

@@ -3,7 +3,7 @@ namespace RaftStore.Client;
 /// <summary>Chooses the node and the delay for each retry of one call. Retries run in rounds, with a backoff between them. Each round tries every usable node
 /// once, in order of preference.</summary>
 /// <remarks>Not thread-safe.</remarks>
-internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints, ClientCall call)
+internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints, RetryBudget budget, ClientCall call)
 {
     /// <summary>The maximum backoff, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>. With the default options, the maximum backoff is 320
     /// ms.</summary>
@@ -23,17 +23,15 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
     /// <summary>Whether the call has already replaced its session.</summary>
     public bool HasReplacedSession { get; set; }
 
+    /// <summary>Whether the call has taken a token from the <see cref="RetryBudget"/>.</summary>
+    public bool HasUsedBudget { get; private set; }
+
     /// <summary>Chooses the next node and delay after a failed attempt.</summary>
     /// <returns>The next node to try, and the delay. The node is null if a new round of retries begins.</returns>
     /// <exception cref="RaftStoreException">The call gives up.</exception>
     public (NodeEndpoint? Node, TimeSpan Delay) Next(FailedAttempts failures, bool isMoved)
     {
-        TimeSpan left = call.Deadline - context.Now;
-        if (left <= TimeSpan.Zero || (call.MustNotRepeat && !IsTimeFor(failures.SlowestRefusal, left)))
-        {
-            throw failures.GiveUp(call);
-        }
-
+        TimeSpan left = TimeLeft(failures);
         if (!isMoved && call.Request.OnlyEndpoint is null && TakeNext() is { } node)
         {
             return (node, TimeSpan.Zero);
@@ -50,6 +48,31 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
         failures.BeginRound();
         return (null, delay);
     }
+
+    /// <summary>Takes a token for the next attempt. Renewals, lock waits and the like need none, because a lock depends on them.</summary>
+    /// <returns>Null if the attempt may begin; otherwise how long to wait before asking again.</returns>
+    /// <exception cref="RaftStoreException">The call gives up.</exception>
+    public TimeSpan? Throttle(FailedAttempts failures)
+    {
+        TimeSpan left = TimeLeft(failures);
+        if (call.Request.Lane is CallLane.None or CallLane.Heartbeats or CallLane.Housekeeping)
+        {
+            return null;
+        }
+
+        if (!budget.TryTake())
+        {
+            return ClientContext.Min(_backoff.Next(), left);
+        }
+
+        HasUsedBudget = true;
+        return null;
+    }
+
+    /// <exception cref="RaftStoreException">There is no time for another attempt.</exception>
+    private TimeSpan TimeLeft(FailedAttempts failures) =>
+        call.Deadline - context.Now is { Ticks: > 0 } left && (!call.MustNotRepeat || IsTimeFor(failures.SlowestRefusal, left))
+            ? left : throw failures.GiveUp(call);
 
     private NodeEndpoint? TakeNext()
     {

@@ -38,13 +38,13 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
         lock (_gate)
         {
             isShared = _opening is { IsCompleted: false } || Current is not null || context.Now < _refusedUntil;
-            return _opening = isShared ? _opening! : Task.Run(RequestAsync);
+            return _opening = isShared ? _opening! : ClientRuntime.Run(RequestAsync);
         }
     }
 
     /// <summary>Returns a random idempotency key for a write that has no session. Returns null once <see cref="MaxSpareKeys"/> keys have been used. A write
     /// without an idempotency key is not retried if its outcome is unknown.</summary>
-    public string? TakeSpareKey() => Interlocked.Increment(ref _spareKeys) <= MaxSpareKeys ? Guid.NewGuid().ToString("N") : null;
+    public string? TakeSpareKey() => Interlocked.Increment(ref _spareKeys) <= MaxSpareKeys ? ClientRuntime.UniqueHex(32) : null;
 
     /// <summary>Stops using a session that the server has refused.</summary>
     public void Forget(WriteSession session)
@@ -55,11 +55,14 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
         }
     }
 
+    /// <summary>Makes the next write open a new session.</summary>
+    public void Reset() => _current = null;
+
     public async Task CloseAsync()
     {
         if (_current is { } session && runner.Endpoints.State == RaftStoreConnectionState.Connected)
         {
-            using CancellationTokenSource limit = new(CloseTimeout);
+            using CancellationTokenSource limit = new(CloseTimeout, ClientRuntime.SystemClock);
             Task revoking = runner.RunAsync(LeaseClient.Release(session.Id) with { IsBackground = true }, limit.Token).AsTask();
             await revoking.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -69,7 +72,7 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
     {
         // This request is safe to retry, because opening an extra session is harmless.
         ApiRequest request = new() { Operation = "session", Method = HttpMethod.Post, Target = "/v1/sessions", PrefersLeader = true };
-        ApiResponse response = await runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false);
+        ApiResponse response = await runner.RunAsync(request with { Lane = CallLane.Housekeeping }, CancellationToken.None).ConfigureAwait(false);
         if (response.Code != RaftStoreErrorCode.QuotaReached)
         {
             Interlocked.Exchange(ref _spareKeys, 0);

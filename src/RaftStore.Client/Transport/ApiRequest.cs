@@ -10,6 +10,8 @@ internal sealed record ApiRequest
 
     private const string Admin = "admin";
 
+    private readonly CallLane? _lane;
+
     public required HttpMethod Method { get; init; }
 
     /// <summary>The request target, exactly as it goes on the wire.</summary>
@@ -50,7 +52,7 @@ internal sealed record ApiRequest
     /// <summary>The size limit of this request's response, used if it is lower than <see cref="RaftStoreClientOptions.MaxResponseBytes"/>.</summary>
     public int MaxResponseBytes { get; init; } = int.MaxValue;
 
-    /// <summary>The body. A write always has an HTTP content object, even if the body is empty.</summary>
+    /// <summary>The body; empty for none.</summary>
     public ReadOnlyMemory<byte> Body { get; init; }
 
     /// <summary>The value of the Content-Type header; null to omit the header.</summary>
@@ -74,9 +76,13 @@ internal sealed record ApiRequest
     /// <summary>Whether the caller reads the body of a 200 response as a stream.</summary>
     public StreamKind Stream { get; init; }
 
-    /// <summary>Whether the request shares an HTTP/2 connection. Writes never use HTTP/2, because <see cref="SendTrackingContent"/> relies on
-    /// HTTP/1.1.</summary>
-    public bool IsMultiplexed { get; init; }
+    /// <summary>The queue in which the call waits if too many are running. By default, it follows from the other properties.</summary>
+    public CallLane Lane
+    {
+        get => _lane ?? (Wait > TimeSpan.Zero || IsAnonymous || OnlyEndpoint is not null ? CallLane.None
+            : IsWrite ? CallLane.Writes : PrefersLeader ? CallLane.Reads : CallLane.StaleReads);
+        init => _lane = value;
+    }
 
     /// <summary>Whether the request is internal to the client. Internal requests are not traced.</summary>
     public bool IsBackground { get; init; }

@@ -23,6 +23,9 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
 
     public NodeEndpoint Node => node;
 
+    /// <summary>Whether the response came over HTTP/2.</summary>
+    public bool IsMultiplexed => message.Version.Major >= 2;
+
     public Uri Endpoint => node.Address;
 
     /// <summary>How long the node took to respond.</summary>
@@ -43,6 +46,12 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
 
     /// <summary>The id of the responding node's cluster; null if the node has no cluster id yet.</summary>
     public string? ClusterId => Header(ClusterHeader);
+
+    /// <summary>Whether the responding node knows a leader.</summary>
+    public bool HasLeader => Header("RaftStore-Leader") is not null;
+
+    /// <summary>For a response of another cluster: how that cluster relates to the client's, and what to do. Error messages end with this text.</summary>
+    public string? Advice { get; set; }
 
     /// <summary>Whether the node refused the request because the request's cluster id does not match the node's.</summary>
     public bool IsOfAnotherCluster => Status == 421;
@@ -126,6 +135,7 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     {
         Status = Status,
         Type = Problem.Type,
+        AwaitsCredentials = call.AwaitsCredentials,
         Detail = OtherCluster ?? Problem.Detail ?? Problem.Title,
         Leader = Problem.Leader ?? Header("RaftStore-Leader"),
         Endpoint = Endpoint,
@@ -135,7 +145,7 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     /// <summary>If the node refused because of a cluster id mismatch, a message with both ids; otherwise null.</summary>
     private string? OtherCluster => IsOfAnotherCluster && ClusterId is { } own
         && message.RequestMessage?.Headers.NonValidated.TryGetValues(ClusterHeader, out HeaderStringValues asked) == true
-        ? $"{Endpoint.Authority} is in cluster {own}, not {asked}" : null;
+        ? $"{Endpoint.Authority} is in cluster {own}, not {asked}{(Advice is null ? "" : $". {Advice}")}" : null;
 
     private ProblemResponse ReadProblem()
     {

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using System.Net.Http.Headers;
@@ -6,36 +7,30 @@ using System.Runtime.CompilerServices;
 namespace RaftStore.Client;
 
 /// <summary>Sends one attempt to one endpoint and reports how it ended. Owns the connections.</summary>
-/// <remarks>Thread-safe. Short requests use HTTP/1.1, which costs less CPU time. Watches, lock waits and renewals share HTTP/2 connections.</remarks>
+/// <remarks>Thread-safe. A node normally gets at most two HTTP/2 connections. The first carries the short requests. The second carries probes, renewals,
+/// watches and lock waits, so that they never wait behind large values.</remarks>
 internal sealed class HttpTransport : IDisposable
 {
-    /// <summary>The connection limit per node. Above the limit, a short request waits for a free connection. Lease renewals and probes have separate connection
-    /// pools, so this limit does not delay them.</summary>
-    private const int MaxConnectionsPerNode = 256;
-
     private static readonly UriCreationOptions AsWritten = new() { DangerousDisablePathAndQueryCanonicalization = true };
 
+    private static readonly Task<NegotiatedVersion> Http1 = Task.FromResult(new NegotiatedVersion(HttpVersion.Version11, Error: null));
+
     private readonly ClientContext _context;
+    private readonly ConcurrentDictionary<string, HttpVersionNegotiator> _negotiators = [];
+    private readonly CancellationTokenSource _closing = new();
+    private readonly CancellationToken _closed;
     private readonly ConnectionPool _short;
     private readonly ConnectionPool _control;
     private readonly List<ConnectionPool> _shared = [];
-    private volatile string? _clusterId;
     private bool _isDisposed;
 
     public HttpTransport(ClientContext context)
     {
-        _context = context;
-        _clusterId = context.Options.ClusterId;
+        (_context, _closed) = (context, _closing.Token);
         context.Options.Tls ??= PemFiles.Read(context.Options);
-        _short = new ConnectionPool(context.Options, MaxConnectionsPerNode);
-        _shared.Add(_control = new ConnectionPool(context.Options, int.MaxValue));
+        _short = new ConnectionPool(context);
+        _shared.Add(_control = new ConnectionPool(context));
     }
-
-    /// <summary>The cluster id to send; null while unknown. Requests that target a specific node omit the cluster id.</summary>
-    public string? ClusterId => _clusterId;
-
-    /// <summary>Pins the client to a cluster, unless it is pinned already.</summary>
-    public void Learn(string? clusterId) => Interlocked.CompareExchange(ref _clusterId, clusterId, null);
 
     public void Dispose()
     {
@@ -45,6 +40,9 @@ internal sealed class HttpTransport : IDisposable
             _shared.ForEach(pool => pool.Dispose());
             _short.Dispose();
         }
+
+        _closing.Cancel();
+        _closing.Dispose();
     }
 
     /// <summary>Sends the request once. If the response is a stream, the attempt stays active after this method returns. Errors are returned, not
@@ -54,12 +52,29 @@ internal sealed class HttpTransport : IDisposable
     {
         ClientCall call = attempt.Call;
         ApiRequest request = call.Request;
-        SendTrackingContent? content = request.IsWrite || !request.Body.IsEmpty ? new SendTrackingContent(request.Body) : null;
+        SendTrackingContent? content = null;
+        HttpVersionNegotiator? negotiator = NegotiatorOf(node);
+        Task<NegotiatedVersion> negotiation = Http1;
+        Version? version = null;
         HttpResponseMessage? message = null;
         try
         {
-            message = await (request.IsMultiplexed ? SendMultiplexedAsync(node, attempt)
-                : (request.IsBackground ? _control : _short).Http.SendAsync(Create(node, call, content), attempt.Token)).ConfigureAwait(false);
+            HttpMessageInvoker http = PoolOf(attempt).Http;
+            negotiation = negotiator?.GetAsync(http) ?? Http1;
+            NegotiatedVersion negotiated = await (negotiation.IsCompleted ? negotiation : negotiation.OnPool().WaitAsync(attempt.Token)).ConfigureAwait(false);
+            if (negotiated.Error is { } unreachable)
+            {
+                return new AttemptResult(unreachable, mayHaveBeenSent: false, timedOut: false);
+            }
+
+            version = negotiated.Version;
+            content = !request.Body.IsEmpty || (request.IsWrite && version == HttpVersion.Version11) ? new SendTrackingContent(attempt) : null;
+            if (content is null)
+            {
+                attempt.BeginSending();
+            }
+
+            message = await http.SendAsync(Create(node, call, version, content), attempt.Token).ConfigureAwait(false);
 
             // The node has begun to respond, so reading the body is limited by the call's timeout, not by the attempt's.
             attempt.Limit = call.Deadline;
@@ -86,8 +101,14 @@ internal sealed class HttpTransport : IDisposable
         }
         catch (Exception e)
         {
-            // A user's handler may throw anything.
-            bool mayHaveBeenSent = message is not null || (content?.Began ?? !AttemptResult.NeverConnected(e, attempt.IsCancellationRequested));
+            if (e is HttpRequestException && version == HttpVersion.Version20)
+            {
+                negotiator!.Forget(negotiation);
+            }
+
+            // A user's handler may throw anything, so a write does not take a cancellation for a connect timeout.
+            bool mayHaveBeenSent = message is not null
+                || (version is not null && (content?.Began ?? !AttemptResult.NeverConnected(e, request.IsWrite || attempt.IsCancellationRequested)));
             return new AttemptResult(e, mayHaveBeenSent, attempt.IsCancellationRequested);
         }
         finally
@@ -121,32 +142,16 @@ internal sealed class HttpTransport : IDisposable
         return bytes[..length];
     }
 
-    /// <summary>Tries HTTP/2 first. Without TLS, client and server cannot negotiate the HTTP version. If HTTP/2 fails on a new endpoint, this method retries
-    /// with HTTP/1.1.</summary>
-    private async Task<HttpResponseMessage> SendMultiplexedAsync(NodeEndpoint node, CallAttempt attempt)
+    private ConnectionPool PoolOf(CallAttempt attempt) => attempt.Call.Request switch
     {
-        HttpMessageInvoker http = (attempt.Call.Request.IsLongRunning ? attempt.Pool = EnterPool() : _control).Http;
-        if (_context.Options.UseHttp2 && node.SpeaksHttp2 != false)
-        {
-            HttpRequestMessage request = Create(node, attempt.Call, content: null);
-            request.Version = HttpVersion.Version20;
-            request.VersionPolicy = node.Address.Scheme == Uri.UriSchemeHttps ? HttpVersionPolicy.RequestVersionOrLower : HttpVersionPolicy.RequestVersionExact;
-            try
-            {
-                HttpResponseMessage multiplexed = await http.SendAsync(request, attempt.Token).ConfigureAwait(false);
-                node.SpeaksHttp2 = true;
-                return multiplexed;
-            }
-            catch (HttpRequestException e) when (node.SpeaksHttp2 != true && !AttemptResult.NeverConnected(e, isCancelled: false))
-            {
-                // Try HTTP/1.1. If HTTP/1.1 fails too, the node may be dead, so do not record that it lacks HTTP/2.
-            }
-        }
+        { IsLongRunning: true } => attempt.Pool = EnterPool(),
+        { Lane: CallLane.Heartbeats or CallLane.Watches } => _control,
+        _ => _short,
+    };
 
-        HttpResponseMessage message = await http.SendAsync(Create(node, attempt.Call, content: null), attempt.Token).ConfigureAwait(false);
-        node.SpeaksHttp2 ??= false;
-        return message;
-    }
+    /// <returns>Null if HTTP/2 is turned off.</returns>
+    private HttpVersionNegotiator? NegotiatorOf(NodeEndpoint node) => !_context.Options.UseHttp2 ? null
+        : _negotiators.GetOrAdd(node.Origin, static (origin, self) => new HttpVersionNegotiator(self._context, origin, self._closed), this);
 
     private ConnectionPool EnterPool()
     {
@@ -156,19 +161,24 @@ internal sealed class HttpTransport : IDisposable
             ConnectionPool? pool;
             while ((pool = _shared.Find(shared => shared.TryEnter())) is null)
             {
-                _shared.Add(new ConnectionPool(_context.Options, int.MaxValue));
+                _shared.Add(new ConnectionPool(_context));
             }
 
             return pool;
         }
     }
 
-    private HttpRequestMessage Create(NodeEndpoint node, ClientCall call, HttpContent? content)
+    private HttpRequestMessage Create(NodeEndpoint node, ClientCall call, Version version, HttpContent? content)
     {
         ApiRequest request = call.Request;
-        HttpRequestMessage message = new(request.Method, new Uri(node.Origin + request.Target, AsWritten)) { Content = content };
+        HttpRequestMessage message = new(request.Method, new Uri(node.Origin + request.Target, AsWritten))
+        {
+            Version = version,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Content = content,
+        };
         HttpRequestHeaders headers = message.Headers;
-        Add(headers, ApiResponse.ClusterHeader, request.OnlyEndpoint is null ? ClusterId : null);
+        Add(headers, ApiResponse.ClusterHeader, call.ClusterId);
         Add(headers, "Authorization", call.Authorization);
         Add(headers, "Accept", request.Accept);
         Add(headers, "Prefer", request.Prefer);
@@ -199,10 +209,11 @@ internal sealed class HttpTransport : IDisposable
 }
 
 /// <summary>The body of one write attempt. This class tracks whether sending has started, because an unsent write is safe to retry.</summary>
-/// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/> over HTTP/1.1, both covered by tests. The handler buffers the request
-/// headers until it serializes the content, so nothing has been sent while <see cref="Began"/> is false. The handler automatically resends a request after a
-/// pooled connection fails, but only if the request has no content. A DELETE is given empty content so that the handler never resends it.</remarks>
-internal sealed class SendTrackingContent(ReadOnlyMemory<byte> body) : HttpContent
+/// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/>, both covered by tests. Once the handler has written the headers, it always
+/// serializes the content before it returns. So a failed attempt has sent nothing if <see cref="Began"/> is false, even though a node can act on the headers
+/// alone. And the handler resends a request only if the server has refused it unprocessed (REFUSED_STREAM or GOAWAY, RFC 9113 §8.7). The exception is a
+/// request without content over HTTP/1.1, so there a DELETE is given empty content. Over HTTP/2, a node would take empty content for a body.</remarks>
+internal sealed class SendTrackingContent(CallAttempt attempt) : HttpContent
 {
     private volatile bool _began;
 
@@ -215,12 +226,13 @@ internal sealed class SendTrackingContent(ReadOnlyMemory<byte> body) : HttpConte
     protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context, CancellationToken cancellationToken)
     {
         _began = true;
-        return stream.WriteAsync(body, cancellationToken).AsTask();
+        attempt.BeginSending();
+        return stream.WriteAsync(attempt.Call.Request.Body, cancellationToken).AsTask();
     }
 
     protected override bool TryComputeLength(out long length)
     {
-        length = body.Length;
+        length = attempt.Call.Request.Body.Length;
         return true;
     }
 }

@@ -112,6 +112,10 @@ internal sealed class Session : IDisposable
             Endpoints = [.. Endpoints],
             DiscoverMembers = false,
             ExactlyOnce = false,
+            FollowsRestores = false,
+
+            // A node that is still starting responds only over HTTP/1.1, and a short command gains nothing from HTTP/2.
+            UseHttp2 = false,
             UnreachableRounds = 4,
             Timeout = Timeout,
             ConnectTimeout = ConnectTimeout,

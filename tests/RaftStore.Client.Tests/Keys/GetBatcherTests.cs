@@ -52,10 +52,12 @@ public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDispos
         await _writer.PutAsync("app/many", "v");
         await StallAsync();
 
-        StoreEntry?[] entries = await Task.WhenAll(Queue([.. Enumerable.Repeat<ByteSequence>("app/many", 130)]));
+        StoreEntry?[] entries = await Task.WhenAll(Queue([.. Enumerable.Repeat<ByteSequence>("app/many", 400)]));
 
         Assert.All(entries, entry => Assert.Equal("v", entry!.Value));
-        Assert.Equal(["/v1/kv/app/many", "/v1/kv/app/many", "/v1/txn"], _sent.Order());
+
+        // Four early batches of 64 gets, a full one of 128, and the rest.
+        Assert.Equal(Enumerable.Repeat("/v1/txn", 6), _sent);
     }
 
     // Defect: the client read up to 32 MiB of JSON before it sent the gets one by one.

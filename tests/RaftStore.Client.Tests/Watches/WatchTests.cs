@@ -77,7 +77,12 @@ public sealed class WatchTests
     [Fact]
     public async Task Watch_NodeFreezes_ContinuesElsewhere()
     {
-        using ScriptedServer frozen = new(_ => Endless(Begin)) { Probe = Reply.Silence };
+        ScriptedServer? first = null;
+        using ScriptedServer frozen = first = new(_ =>
+        {
+            first!.Probe = Reply.Silence;
+            return Endless(Begin);
+        });
         using ScriptedServer other = new(_ => Endless(Change(5, "a")));
         RecordedLog log = new();
         await using RaftStoreClient client = Clients.Default([frozen.Endpoint, other.Endpoint], options => options.LoggerFactory = log);

@@ -1,0 +1,108 @@
+using RaftStore.Client.Tests.Fakes;
+using RaftStore.TestKit.Processes;
+
+namespace RaftStore.Client.Tests.Transport;
+
+/// <summary>Many calls at once, against server processes with TLS and users.</summary>
+public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers>
+{
+    /// <summary>A get with options is never batched.</summary>
+    private static readonly ReadOptions Alone = new();
+
+    // Defect: each call opened its own HTTP/1.1 connection, and the handshakes timed out. 200 calls opened 1,291 connections.
+    [Theory]
+    [InlineData(true, 2)]
+    [InlineData(false, 80)]
+    public async Task Burst_FromIdle_OpensFewConnections(bool usesHttp2, int maxConnections)
+    {
+        CountedConnections connections = new();
+        await using RaftStoreClient client = Connect(connections, options => (options.UseHttp2, options.DiscoverMembers) = (usesHttp2, true));
+
+        await Task.WhenAll(Enumerable.Range(0, 200).SelectMany(n => new Task[] { client.GetAsync("app/idle", Alone), client.PutAsync($"app/idle/{n}", "v") }));
+
+        Assert.InRange(connections.MostToOneNode, 1, maxConnections);
+    }
+
+    [Fact]
+    public async Task Burst_HandshakeOutlastsTheAttempts_IsNotStartedAgain()
+    {
+        TaskCompletionSource handshake = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        CountedConnections connections = new() { Gate = handshake.Task };
+        RecordedLog log = new();
+        await using RaftStoreClient client = Connect(connections, options =>
+            (options.AttemptTimeout, options.ConnectTimeout, options.LoggerFactory) = (TimeSpan.FromMilliseconds(50), Eventually.Deadline, log));
+        Task gets = Task.WhenAll(Enumerable.Range(0, 200).Select(_ => client.GetAsync("app/slow", Alone)));
+
+        await Eventually.HoldsAsync("calls have retried", () => Task.FromResult(log.Lines.Any(line => line.StartsWith("Attempt 3", StringComparison.Ordinal))));
+
+        Assert.Equal(1, connections.MostToOneNode);
+        handshake.SetResult();
+        await gets;
+    }
+
+    [Fact]
+    public Task Burst_OfAllKinds_Completes() => MixedBurstAsync(calls: 2000);
+
+    [Fact]
+    [Trait("Category", "Extended")]
+    public Task Burst_Of20000Calls_Completes() => MixedBurstAsync(calls: 20_000);
+
+    [Fact]
+    public async Task Burst_ValueTooLarge_FailsOnlyThatCall()
+    {
+        await using RaftStoreClient client = Connect(new CountedConnections(), options => options.ExactlyOnce = false);
+        Task tooLarge = client.PutAsync("app/huge", new byte[3 << 20]);
+
+        await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => client.PutAsync("app/small", "v")));
+
+        RaftStoreException failure = await Clients.FailsAsync(() => tooLarge);
+        Assert.Equal((RaftStoreErrorCode.ValueTooLarge, WriteOutcome.NotApplied), (failure.Code, failure.Outcome));
+    }
+
+    [Fact]
+    public async Task Burst_LeaderIsKilled_EveryWriteIsAppliedOnce()
+    {
+        const int Puts = 3000;
+        using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
+        TestNode leader = await cluster.LeaderAsync();
+        await using RaftStoreClient client = new($"{string.Join(',', cluster.Nodes.Select(one => one.ClientAddress))};{cluster.RootLogin};Timeout=2m");
+        await client.PutAsync("n", "0");
+        Task<PutResult>[] puts = [.. Enumerable.Range(0, Puts).Select(_ => client.PutAsync("n", "1"))];
+
+        await puts[Puts / 10];
+        leader.Kill();
+
+        Assert.Equal(Enumerable.Range(2, Puts), (await Task.WhenAll(puts)).Select(put => (int)put.Version).Order());
+    }
+
+    private RaftStoreClient Connect(CountedConnections connections, Action<RaftStoreClientOptions>? configure = null) => node.Connect(options =>
+    {
+        options.Token = node.AppToken;
+        connections.Attach(options);
+        configure?.Invoke(options);
+    });
+
+    private async Task MixedBurstAsync(int calls)
+    {
+        CountedConnections connections = new();
+        await using RaftStoreClient client = Connect(connections);
+        (string key, byte[] large) = ($"app/mixed/{calls}", new byte[512 << 10]);
+        await client.PutAsync($"{key}/large", large);
+        await using ILockHandle held = await client.Locks.AcquireAsync($"{key}/lock", new LockOptions { Ttl = TimeSpan.FromHours(1) });
+
+        await Task.WhenAll(Enumerable.Range(0, calls).Select(n => (n % 200, n % 4) switch
+        {
+            (0, _) => client.PutAsync($"{key}/large", large),
+            (1, _) => client.GetAsync($"{key}/large", Alone),
+            (2, _) => client.WatchAsync(key).FirstAsync().AsTask(),
+            (3, _) => client.ListAsync($"{key}/none/"),
+            (_, 0) => client.GetAsync(key),
+            (_, 1) => client.GetAsync(key, Alone),
+            (_, 2) => client.DeleteAsync($"{key}/none"),
+            _ => (Task)client.PutAsync(key, "v"),
+        }));
+
+        Assert.Equal((calls / 4) - (calls / 200), (await client.GetAsync(key))!.Version);
+        Assert.InRange(connections.MostToOneNode, 1, 3);
+    }
+}
