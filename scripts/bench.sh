@@ -16,7 +16,9 @@
 #                    between nodes. Needs strace 5.3 or later
 #   --quick          small defaults, to try a part in under a minute
 #   --dotnet-clients instead compares RaftStore.Client with dotnet-etcd on etcd,
-#                    in about a minute. Takes only --rounds and --seconds
+#                    and its bursts with StackExchange.Redis on Redis, all with
+#                    TLS and users, in about 90 seconds. Needs redis-server.
+#                    Takes only --rounds, --seconds and --quick
 #   --read-replicas  instead measures the leader's CPU per put, with and without
 #                    watchers on three read replicas, in about two minutes. Uses
 #                    --watchers (10000), --rates (500), --rounds and --seconds
@@ -87,6 +89,7 @@ elif ((BASH_REMATCH[2] * 100 + BASH_REMATCH[3] < 305)); then
   die "$USAGE" "$etcd is etcd ${BASH_REMATCH[1]}, which is too old for a fair comparison."$'\n'"$install"$'\n'"ETCD=none measures RaftStore alone."
 fi
 [[ $mode != dotnet-clients || -n $etcd ]] || die "$USAGE" "--dotnet-clients needs etcd."
+[[ $mode != dotnet-clients ]] || command -v redis-server >/dev/null || die "$USAGE" "--dotnet-clients needs redis-server 6 or later, with TLS, on the PATH."
 
 parts=${only:-${PARTS//|/,}}
 [[ $mode == parts ]] || parts=$mode

@@ -8,6 +8,9 @@ namespace RaftStore.VersusEtcd;
 /// <summary>A CA that lives as long as this process, and one P-256 certificate that all nodes and clients use.</summary>
 internal static class Certificates
 {
+    /// <summary>The certificate's common name, which both stores take as the user's name.</summary>
+    public const string User = "benchmark";
+
     public const string CaFile = "ca.crt";
     public const string CertificateFile = "node.crt";
     public const string KeyFile = "node.key";
@@ -50,7 +53,7 @@ internal static class Certificates
         const string ServerAuth = "1.3.6.1.5.5.7.3.1", ClientAuth = "1.3.6.1.5.5.7.3.2";
         SubjectAlternativeNameBuilder names = new();
         names.AddIpAddress(IPAddress.Loopback);
-        CertificateRequest request = new("CN=benchmark", Key, HashAlgorithmName.SHA256);
+        CertificateRequest request = new($"CN={User}", Key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(names.Build());
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid(ServerAuth), new Oid(ClientAuth)], critical: false));
         using X509Certificate2 issued = request.Create(Ca, Ca.NotBefore, Ca.NotAfter, serialNumber: [1]);

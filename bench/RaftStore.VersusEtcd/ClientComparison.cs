@@ -9,18 +9,20 @@ using V3Lockpb;
 
 namespace RaftStore.VersusEtcd;
 
-/// <summary>Measures RaftStore.Client on RaftStore beside dotnet-etcd on etcd. Both clients have their default options, and take turns.</summary>
+/// <summary>Measures RaftStore.Client on RaftStore beside dotnet-etcd on etcd. Both clients have their default options, and take turns. Both stores
+/// use mutual TLS, and check the permissions of the certificate's user.</summary>
 internal sealed class ClientComparison(int rounds, TimeSpan roundTime)
 {
     private const int Callers = 64;
     private const int Contenders = 8;
     private const int KeyCount = 1000;
+    private const string LockName = "bench/lock";
 
     /// <summary>These rounds do not count. On two busy cores, the JIT compiler needs several seconds to optimize the client and a managed server.</summary>
     private const int WarmUpRounds = 3;
 
-    private static readonly string[] Keys = [.. Enumerable.Range(0, KeyCount).Select(key => string.Create(CultureInfo.InvariantCulture, $"bench/{key:D18}"))];
-    private static readonly string Value = new('v', 100);
+    public static readonly string[] Keys = [.. Enumerable.Range(0, KeyCount).Select(key => string.Create(CultureInfo.InvariantCulture, $"bench/{key:D18}"))];
+    public static readonly string Value = new('v', 100);
 
     private int _holders;
 
@@ -28,8 +30,9 @@ internal sealed class ClientComparison(int rounds, TimeSpan roundTime)
     public async Task RunAsync(Cluster raftStore, Cluster etcd)
     {
         await Task.WhenAll(raftStore.StartEmptyAsync(), etcd.StartEmptyAsync());
-        await using RaftStoreClient ours = new(raftStore.Urls);
-        using EtcdClient theirs = new(etcd.Urls, configureChannelOptions: channel => channel.Credentials = ChannelCredentials.Insecure);
+        await Task.WhenAll(EnableUsersAsync(raftStore), EnableUsersAsync(etcd));
+        await using RaftStoreClient ours = new(OptionsFor(raftStore));
+        using EtcdClient theirs = Connect(etcd);
         await Parallel.ForEachAsync(Keys, new ParallelOptions { MaxDegreeOfParallelism = Callers }, async (key, cancellationToken) =>
             await Task.WhenAll(ours.PutAsync(key, Value, cancellationToken), theirs.PutAsync(key, Value, cancellationToken: cancellationToken)));
 
@@ -46,9 +49,39 @@ internal sealed class ClientComparison(int rounds, TimeSpan roundTime)
             (raftStore, _ => LockAsync(ours)), (etcd, caller => LockAsync(theirs, leases[caller].ID)));
     }
 
-    private static string AnyKey() => Keys[Random.Shared.Next(KeyCount)];
+    public static RaftStoreClientOptions OptionsFor(Cluster raftStore)
+    {
+        RaftStoreClientOptions options = RaftStoreClientOptions.Parse(raftStore.Urls);
+        options.Tls = Certificates.ClientOptions();
+        return options;
+    }
 
-    private static void Check(string? value) => _ = value == Value ? value : throw new InvalidDataException("A get returned a wrong value.");
+    public static void Check(string? value) => _ = value == Value ? value : throw new InvalidDataException("A get returned a wrong value.");
+
+    private static EtcdClient Connect(Cluster cluster) => new(cluster.Urls, serverName: "127.0.0.1", configureChannelOptions: channel =>
+    {
+        channel.Credentials = ChannelCredentials.SecureSsl;
+        ((SocketsHttpHandler)(channel.HttpHandler ??= new SocketsHttpHandler())).SslOptions = Certificates.ClientOptions();
+    });
+
+    /// <summary>Lets the certificate's user read and write the benchmark's keys and nothing else. Both stores understand etcd's API for this.</summary>
+    private static async Task EnableUsersAsync(Cluster cluster)
+    {
+        using EtcdClient admin = Connect(cluster);
+        foreach (string name in (string[])["root", Certificates.User])
+        {
+            await admin.UserAddAsync(new() { Name = name, Password = Guid.NewGuid().ToString() });
+            await admin.RoleAddAsync(new() { Name = name });
+            await admin.UserGrantRoleAsync(new() { User = name, Role = name });
+        }
+
+        (ByteString from, ByteString end) = (ByteString.CopyFromUtf8("bench/"), ByteString.CopyFromUtf8("bench0"));
+        Authpb.Permission keys = new() { PermType = Authpb.Permission.Types.Type.Readwrite, Key = from, RangeEnd = end };
+        await admin.RoleGrantPermissionAsync(new() { Name = Certificates.User, Perm = keys });
+        await admin.AuthEnableAsync(new AuthEnableRequest());
+    }
+
+    private static string AnyKey() => Keys[Random.Shared.Next(KeyCount)];
 
     private static Figures Median(List<Figures> all) =>
         new(Median(all, one => one.Rate), Median(all, one => one.Bytes), Median(all, one => one.ClientCpuUs), Median(all, one => one.NodesCpuUs));
@@ -57,13 +90,13 @@ internal sealed class ClientComparison(int rounds, TimeSpan roundTime)
 
     private async Task LockAsync(RaftStoreClient client)
     {
-        await using ILockHandle held = await client.Locks.AcquireAsync("lock");
+        await using ILockHandle held = await client.Locks.AcquireAsync(LockName);
         await HoldAsync();
     }
 
     private async Task LockAsync(EtcdClient client, long lease)
     {
-        LockResponse held = await client.LockAsync(new LockRequest { Name = ByteString.CopyFromUtf8("lock"), Lease = lease });
+        LockResponse held = await client.LockAsync(new LockRequest { Name = ByteString.CopyFromUtf8(LockName), Lease = lease });
         await HoldAsync();
         await client.UnlockAsync(new UnlockRequest { Key = held.Key });
     }

@@ -15,12 +15,14 @@ Settings settings = JsonSerializer.Deserialize<Settings>(json, Results.Json)!;
 int basePort = int.Parse(port, CultureInfo.InvariantCulture);
 Store[] stores = [Store.RaftStore(server, basePort), .. etcd.Length > 0 ? [Store.Etcd(etcd, basePort + Store.PortCount)] : Array.Empty<Store>()];
 Part part = Enum.TryParse(mode, ignoreCase: true, out Part named) ? named : Part.Busy;
-stores = [.. stores.Select(store => store with { HasTls = part != Part.Busy, IsDelayed = part == Part.Cloud })];
+stores = [.. stores.Select(store => store with { HasTls = part != Part.Busy || mode is "dotnet-clients", IsDelayed = part == Part.Cloud })];
 stores = mode is "read-replicas" || part == Part.Replicas ? [stores[0], stores[0].ReadReplicas()] : stores;
 
 // Background collections take CPU from the servers. But a blocking one would stop thousands of agents for seconds.
 GCSettings.LatencyMode = part is Part.Fleet or Part.Replicas or Part.Cloud ? GCLatencyMode.SustainedLowLatency : GCLatencyMode.Batch;
 Cluster[] clusters = [.. stores.Select(store => new Cluster(store, Path.Combine(dataRoot, $"bench-{Environment.ProcessId}-{store.Name}")))];
+
+using RedisProcess redis = new(Path.Combine(dataRoot, $"bench-{Environment.ProcessId}-redis"), basePort + (2 * Store.PortCount) - 1);
 
 // The nodes have sessions of their own, so a Ctrl-C does not reach them.
 PosixSignal? signalled = null;
@@ -28,6 +30,7 @@ void Stop(PosixSignalContext? context)
 {
     signalled ??= context?.Signal;
     Array.ForEach(clusters, cluster => cluster.Dispose());
+    redis.Dispose();
 }
 
 using PosixSignalRegistration interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
@@ -43,6 +46,8 @@ try
     if (mode is "dotnet-clients")
     {
         await new ClientComparison(settings.Rounds, TimeSpan.FromSeconds(settings.Seconds)).RunAsync(raftStore: clusters[0], etcd: clusters[1]);
+        clusters[1].Wipe();
+        await new BurstComparison(settings.Rounds).RunAsync(clusters[0], redis);
     }
     else if (mode is "read-replicas")
     {
