@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Orleans.Configuration;
 
 namespace RaftStore.Orleans;
@@ -8,7 +9,7 @@ namespace RaftStore.Orleans;
 /// clusters/SERVICE/CLUSTER/silos/ADDRESS        a SiloRow
 /// clusters/SERVICE/CLUSTER/heartbeats/ADDRESS   the silo's last heartbeat; a separate key, so that heartbeats do not change the row's ETag
 /// </code></remarks>
-internal sealed class RaftStoreMembershipTable : IMembershipTable
+internal sealed class RaftStoreMembershipTable : IMembershipTable, IDisposable
 {
     private readonly IRaftStoreClient _client;
     private readonly Keyspace _clusters;
@@ -16,6 +17,9 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable
     private readonly Keyspace _silos;
     private readonly Keyspace _heartbeats;
     private readonly ByteSequence _version;
+
+    /// <summary>Null in an Orleans client, which may not write the table.</summary>
+    private MembershipRepair? _repair;
 
     public RaftStoreMembershipTable(IRaftStoreClient client, Keyspace keys, ClusterOptions cluster)
     {
@@ -25,8 +29,17 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable
         (_version, _silos, _heartbeats) = (_table.Key("version"), _table["silos"], _table["heartbeats"]);
     }
 
-    public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default) =>
-        _client.CheckAccessAsync(_table, cancellationToken);
+    public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default)
+    {
+        await _client.CheckAccessAsync(_table, cancellationToken).ConfigureAwait(false);
+        if (tryInitTableVersion && _repair is null)
+        {
+            _repair = new MembershipRepair(_client, _table, _silos, _version);
+            _repair.Start();
+        }
+    }
+
+    public void Dispose() => _repair?.Dispose();
 
     public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken = default) =>
         Parse(await ListAsync(cancellationToken).ConfigureAwait(false));
@@ -102,15 +115,21 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable
 
     private ByteSequence HeartbeatKey(SiloAddress silo) => _heartbeats.Key(silo.ToParsableString());
 
-    private async Task<Dictionary<ByteSequence, StoreEntry>> ListAsync(CancellationToken cancellationToken) =>
-        (await _client.ListAsync(_table.All, cancellationToken).ForOrleans(_table.Prefix)).Entries.ToDictionary(entry => entry.Key);
+    private async Task<Dictionary<ByteSequence, StoreEntry>> ListAsync(CancellationToken cancellationToken) => _repair is not null
+        ? await _repair.ListAsync(cancellationToken).ForOrleans(_table.Prefix)
+        : (await _client.ListAsync(_table.All, cancellationToken).ForOrleans(_table.Prefix)).Entries.ToDictionary(entry => entry.Key);
 
     private async Task<bool> WriteRowAsync(TxnBuilder conditions, MembershipEntry entry, TableVersion next, CancellationToken cancellationToken)
     {
-        ByteSequence row = RowKey(entry.SiloAddress);
-        TxnResult result = await conditions.IfRevision(_version, ETags.ToRevision(next.VersionEtag))
-            .Put(_version, next.Version, RowJson.Default.Int32).Put(row, SiloRow.Of(entry), RowJson.Default.SiloRow)
-            .CommitAsync(cancellationToken).ForOrleans(row);
+        StoreEntry row = new(RowKey(entry.SiloAddress), JsonSerializer.SerializeToUtf8Bytes(SiloRow.Of(entry), RowJson.Default.SiloRow));
+        StoreEntry version = new(_version, JsonSerializer.SerializeToUtf8Bytes(next.Version, RowJson.Default.Int32));
+        TxnResult result = await conditions.IfRevision(_version, ETags.ToRevision(next.VersionEtag)).Put(_version, version.Value).Put(row.Key, row.Value)
+            .CommitAsync(cancellationToken).ForOrleans(row.Key);
+        if (result.Succeeded)
+        {
+            _repair?.Wrote(result.Revision, row, version);
+        }
+
         return result.Succeeded;
     }
 

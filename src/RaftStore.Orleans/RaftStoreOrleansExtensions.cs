@@ -1,10 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Messaging;
 using Orleans.Providers;
 using Orleans.Runtime.Hosting;
+using Orleans.Serialization;
 using Orleans.Serialization.Serializers;
 using Orleans.Storage;
 using RaftStore.Orleans;
@@ -57,8 +57,8 @@ public static class RaftStoreOrleansExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
-        builder.Services.TryAddEnumerable(ServiceDescriptor.Transient<
-            IPostConfigureOptions<RaftStoreGrainStorageOptions>, DefaultStorageProviderSerializerOptionsConfigurator<RaftStoreGrainStorageOptions>>());
+        builder.Services.AddOptions<RaftStoreGrainStorageOptions>(name)
+            .PostConfigure<IServiceProvider>((options, services) => options.GrainStorageSerializer ??= DefaultSerializer(services, name));
         builder.Services.Configure(name, configure ?? Keep).AddGrainStorage(name, CreateGrainStorage);
         return builder;
     }
@@ -66,6 +66,14 @@ public static class RaftStoreOrleansExtensions
     private static void Keep(RaftStoreProviderOptions defaults)
     {
     }
+
+    private static IGrainStorageSerializer DefaultSerializer(IServiceProvider services, string name) =>
+        services.GetKeyedService<IGrainStorageSerializer>(name) ?? services.GetRequiredService<IGrainStorageSerializer>() switch
+        {
+            JsonGrainStorageSerializer => new RoundTripSerializer(
+                services.GetRequiredService<Serializer>(), services.GetRequiredService<IOptions<OrleansJsonSerializerOptions>>().Value.JsonSerializerSettings),
+            var chosen => chosen,
+        };
 
     private static ClusterOptions ClusterOf(IServiceProvider services) => services.GetRequiredService<IOptions<ClusterOptions>>().Value;
 

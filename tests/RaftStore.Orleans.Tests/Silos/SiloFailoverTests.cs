@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Globalization;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
 using Orleans.Runtime.Placement;
@@ -21,7 +22,7 @@ public sealed class SiloFailoverTests : IAsyncLifetime
     private RaftStoreTestCluster _store = null!;
     private Exception? _lastFailure;
 
-    public async ValueTask InitializeAsync() => _store = await RaftStoreTestCluster.StartAsync();
+    public async ValueTask InitializeAsync() => _store = await RaftStoreTestCluster.StartAsync(new() { UseTls = true, UseAuthentication = true });
 
     public async ValueTask DisposeAsync()
     {
@@ -80,6 +81,38 @@ public sealed class SiloFailoverTests : IAsyncLifetime
         await WaitUntilDeadAsync(survivors[0].Table, newcomer);
         MembershipTableData table = await CallAsync("the table is read", () => survivors[0].Table.ReadAllAsync(), _ => true);
         Assert.All(survivors, silo => Assert.Equal((SiloStatus.Active, null), (table.TryGet(silo.Address)!.Item1.Status, silo.FatalError)));
+    }
+
+    /// <summary>Orleans 10.4.2 ignores a table with a lower version, and stops a silo that a higher version lacks. Source: MembershipTableManager.cs.</summary>
+    [Fact]
+    public async Task ThreeSilos_StoreIsRestoredFromAnOlderMembership_LiveOnAndAcceptNewMembers()
+    {
+        (TestSilo a, TestSilo gone) = (await StartSiloAsync("a"), await StartSiloAsync("gone"));
+        ICounterGrain counter = a.Grains.GetGrain<ICounterGrain>(0);
+        await PlaceAsync(counter, a);
+        await counter.IncrementAsync(1);
+        RaftStoreTestSnapshot backup = await _store.SaveSnapshotAsync();
+        await gone.StopAsync();
+        TestSilo[] silos = [a, await StartSiloAsync("b"), await StartSiloAsync("c")];
+        await CallAsync("a write is made after the backup", () => counter.IncrementAsync(2), _ => true);
+        int version = (await a.Table.ReadAllAsync()).Version.Version;
+
+        await _store.RestoreAsync(backup);
+
+        // No silo is asked to read the table: each one repairs it by itself.
+        IRaftStoreClient root = _store.CreateClient();
+        await CallAsync("the version is raised", () => root.GetStringAsync("orleans/clusters/default/default/version"),
+            text => int.Parse(text!, CultureInfo.InvariantCulture) > version);
+        TestSilo newcomer = await StartSiloAsync("d");
+        HashSet<SiloAddress> active = [.. silos.Append(newcomer).Select(silo => silo.Address)];
+        await CallAsync("all silos agree", () => Task.FromResult(silos.Append(newcomer).All(silo => active.SetEquals(silo.ActivePeers))), agree => agree);
+
+        // The activation's ETag belongs to the lost history, so its write conflicts. The next activation continues from the backup.
+        await CallAsync("the counter advances", () => counter.IncrementAsync(3), _ => true);
+        Assert.Equal([1, 3], (await CallAsync("the counter is read", counter.ReadAsync, _ => true)).Increments.Distinct());
+        long revision = await root.GetRevisionAsync();
+        await CallAsync("the reminder writes", () => root.ListAsync("orleans/state/"), states => states.Entries.Any(state => state.ModRevision > revision));
+        Assert.All(silos, silo => Assert.Null(silo.FatalError));
     }
 
     private async Task AssertNoIncrementIsLostOrDoubledAsync(IGrainFactory grains)

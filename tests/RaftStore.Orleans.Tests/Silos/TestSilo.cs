@@ -42,6 +42,12 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
 
     public IMembershipTable Table => _host.Services.GetRequiredService<IMembershipTable>();
 
+    public IGrainFactory Grains => _host.Services.GetRequiredService<IGrainFactory>();
+
+    /// <summary>The silos that this silo takes to be active.</summary>
+    public IEnumerable<SiloAddress> ActivePeers => _host.Services.GetRequiredService<IClusterMembershipService>().CurrentSnapshot.Members.Values
+        .Where(member => member.Status == SiloStatus.Active).Select(member => member.SiloAddress);
+
     /// <summary>The error for which Orleans would have ended the process.</summary>
     public string? FatalError { get; private set; }
 

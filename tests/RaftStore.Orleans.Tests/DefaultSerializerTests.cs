@@ -1,0 +1,169 @@
+using Microsoft.Extensions.Hosting;
+using Orleans.Storage;
+
+namespace RaftStore.Orleans.Tests;
+
+/// <summary>Orleans 10.4.2's default JSON serializer leaves out zeros and nulls, and adds to the collections of initializers. Source: the settings in
+/// src/Orleans.Core/Serialization/OrleansJsonSerializerSettings.cs.</summary>
+public sealed class DefaultSerializerTests(Stores stores) : IDisposable
+{
+    private readonly GrainId _grain = GrainId.Create("product", Guid.NewGuid().ToString("N"));
+    private readonly IHost _silo = Build(stores);
+
+    private IGrainStorage Storage => _silo.Services.GetRequiredService<IGrainStorage>();
+
+    private string Key => $"orleans/state/default/product/{_grain.Key}/state";
+
+    public void Dispose() => _silo.Dispose();
+
+    [Fact]
+    public async Task State_WithIds_IsBinaryAndReadsBackExactly()
+    {
+        MarkedProduct written = new() { Stock = 0, Listed = false, Note = null, Extra = 7, Prices = { ["Tea"] = 1.50m } };
+        written.Undo.Push(1);
+        written.Undo.Push(2);
+
+        MarkedProduct read = await RoundTripAsync(written);
+
+        Assert.Equal((0, false, null, 7, 1.50m), (read.Stock, read.Listed, read.Note, read.Extra, read.Prices["TEA"]));
+        Assert.Equal([1], read.Sizes);
+        Assert.Equal([2, 1], read.Undo);
+        Assert.Equal(0, (await stores.ForSilos.GetAsync(Key))!.Value.Span[0]);
+    }
+
+    [Fact]
+    public async Task State_WithoutAttributes_IsJsonAndReadsBack()
+    {
+        PlainProduct written = new() { Stock = 0, Note = null, Tags = { "hot" } };
+        written.Sell();
+
+        PlainProduct read = await RoundTripAsync(written);
+
+        Assert.Equal((0, null, 1), (read.Stock, read.Note, read.Sold));
+        Assert.Equal(["new", "hot"], read.Tags);
+        Assert.Equal(0, Assert.Single(await RoundTripAsync<List<PlainProduct>>([written], "list")).Stock);
+        Assert.Contains("\"Stock\":0", await stores.ForSilos.GetStringAsync(Key), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task State_MemberWithoutAnId_KeepsAllMembers()
+    {
+        HalfMarkedProduct written = new() { Stock = 0 };
+        written.Sell();
+
+        HalfMarkedProduct read = Assert.Single(await RoundTripAsync<HalfMarkedProduct[]>([written]));
+
+        Assert.Equal((0, 2), (read.Stock, read.Sell()));
+    }
+
+    [Fact]
+    public async Task Write_StateThatWouldReadBackChanged_IsRefused()
+    {
+        GrainState<Stack<PlainProduct>> state = new(new Stack<PlainProduct>([new PlainProduct { Stock = 1 }, new PlainProduct { Stock = 2 }]));
+
+        var failure = await Assert.ThrowsAsync<OrleansException>(() => Storage.WriteStateAsync("state", _grain, state));
+
+        Assert.Contains("[GenerateSerializer]", failure.Message, StringComparison.Ordinal);
+        Assert.Null(await stores.ForSilos.GetAsync(Key));
+    }
+
+    [Fact]
+    public async Task Read_JsonOfOrleansDefault_IsAccepted()
+    {
+        BinaryData json = _silo.Services.GetRequiredService<IGrainStorageSerializer>().Serialize(new MarkedProduct { Stock = 3, Sizes = [1, 2] });
+        await stores.ForSilos.PutAsync(Key, json.ToMemory());
+        GrainState<MarkedProduct> state = new();
+
+        await Storage.ReadStateAsync("state", _grain, state);
+
+        Assert.Equal(3, state.State!.Stock);
+        Assert.Equal([1, 2], state.State.Sizes);
+    }
+
+    [Fact]
+    public async Task Read_ClassHasChanged_KeepsMembersByIdAndInitializesNewOnes()
+    {
+        await RoundTripAsync(new MarkedProduct { Stock = 0 });
+        GrainState<NextProduct> state = new();
+
+        await Storage.ReadStateAsync("state", _grain, state);
+
+        Assert.Equal((0, "EUR"), (state.State!.Quantity, state.State.Currency));
+    }
+
+    private static IHost Build(Stores stores)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Services.AddSingleton(stores.ForSilos);
+        builder.UseOrleans(silo => silo.UseRaftStoreClustering().AddRaftStoreGrainStorageAsDefault());
+        return builder.Build();
+    }
+
+    private async Task<T> RoundTripAsync<T>(T value, string name = "state")
+    {
+        await Storage.WriteStateAsync(name, _grain, new GrainState<T>(value));
+        GrainState<T> read = new();
+        await Storage.ReadStateAsync(name, _grain, read);
+        return read.State!;
+    }
+}
+
+[GenerateSerializer]
+public sealed class MarkedProduct
+{
+    [Id(0)]
+    public int Stock { get; set; } = 10;
+
+    [Id(1)]
+    public bool Listed { get; set; } = true;
+
+    [Id(2)]
+    public List<int> Sizes { get; set; } = [1];
+
+    [Id(3)]
+    public string? Note { get; set; } = "none";
+
+    [Id(4)]
+    public object? Extra { get; set; }
+
+    [Id(5)]
+    public Dictionary<string, decimal> Prices { get; } = new(StringComparer.OrdinalIgnoreCase);
+
+    [Id(6)]
+    public Stack<int> Undo { get; } = new();
+}
+
+/// <summary>A later version of <see cref="MarkedProduct"/>.</summary>
+[GenerateSerializer]
+public sealed class NextProduct
+{
+    [Id(0)]
+    public int Quantity { get; set; } = 10;
+
+    [Id(7)]
+    public string Currency { get; set; } = "EUR";
+}
+
+[GenerateSerializer]
+public sealed class HalfMarkedProduct
+{
+    [Id(0)]
+    private int _sold;
+
+    public int Stock { get; set; } = 10;
+
+    public int Sell() => ++_sold;
+}
+
+public sealed class PlainProduct
+{
+    public int Stock { get; set; } = 10;
+
+    public string? Note { get; set; } = "none";
+
+    public List<string> Tags { get; } = ["new"];
+
+    public int Sold { get; private set; }
+
+    public void Sell() => Sold++;
+}

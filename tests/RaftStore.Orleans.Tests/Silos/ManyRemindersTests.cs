@@ -1,0 +1,56 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+
+namespace RaftStore.Orleans.Tests.Silos;
+
+public interface IAlarmGrain : IGrainWithIntegerKey
+{
+    Task SetAsync(TimeSpan period);
+}
+
+/// <summary>Counts its reminder's ticks in the store, so each tick is an activation's read and a write.</summary>
+public sealed class AlarmGrain([PersistentState("ticks")] IPersistentState<int> ticks, ILocalSiloDetails silo) : Grain, IAlarmGrain, IRemindable
+{
+    /// <summary>The silo and key of each grain that has recorded a tick.</summary>
+    public static ConcurrentDictionary<(SiloAddress Silo, long Key), bool> Rung { get; } = [];
+
+    public Task SetAsync(TimeSpan period) => this.RegisterOrUpdateReminder("ring", period, period);
+
+    public async Task ReceiveReminder(string reminderName, TickStatus status)
+    {
+        ticks.State++;
+        await ticks.WriteStateAsync();
+        Rung[(silo.SiloAddress, this.GetPrimaryKeyLong())] = true;
+    }
+}
+
+[Trait("Category", "Extended")]
+public sealed class ManyRemindersTests
+{
+    private const int Reminders = 10_000;
+
+    [Fact]
+    public async Task Silo_TenThousandRemindersRegisteredAtOnce_StartsAndFiresAll()
+    {
+        await using RaftStoreTestCluster store = await RaftStoreTestCluster.StartAsync(new() { UseTls = true, UseAuthentication = true });
+        Stopwatch clock = Stopwatch.StartNew();
+        await using (TestSilo first = new(store, "first"))
+        {
+            await first.StartAsync();
+            Log("the first silo runs");
+            await Task.WhenAll(Enumerable.Range(0, Reminders).Select(i => first.Grains.GetGrain<IAlarmGrain>(i).SetAsync(TimeSpan.FromSeconds(15))));
+            Log("all reminders are registered");
+            await first.StopAsync();
+        }
+
+        await using TestSilo second = new(store, "second");
+        await second.StartAsync();
+        Log("the second silo runs");
+        await Eventually.HoldsAsync("all reminders fire", () => Task.FromResult(Fired() == Reminders), () => $"{Fired()} have fired");
+        Log("all reminders have fired");
+
+        int Fired() => AlarmGrain.Rung.Count(rung => rung.Key.Silo.Equals(second.Address));
+
+        void Log(string what) => TestContext.Current.TestOutputHelper!.WriteLine($"{clock.Elapsed.TotalSeconds,5:F1} s: {what}");
+    }
+}
