@@ -14,6 +14,12 @@ public interface IRaftStoreClient : IAsyncDisposable, IDisposable
     /// <summary>What the client last saw of the cluster. An idle client without watches or locks may notice a failure only at its next call.</summary>
     RaftStoreConnectionState State { get; }
 
+    /// <summary>Converts the values of typed calls; see <see cref="RaftStoreClientOptions.Serializer"/>.</summary>
+    RaftStoreSerializer Serializer { get; }
+
+    /// <summary>The cluster that the client uses; null until a node has responded. Its id changes when the client follows a restore.</summary>
+    ClusterPosition? Cluster { get; }
+
     /// <summary>Locks, for work that only one process may do at a time.</summary>
     ILockClient Locks { get; }
 
@@ -33,6 +39,14 @@ public interface IRaftStoreClient : IAsyncDisposable, IDisposable
     /// <summary>Writes one key. When this returns, a majority has the write on disk. Without a lease or TTL, the key becomes permanent.</summary>
     /// <returns>What was written. If the condition did not hold, <see cref="PutResult.Applied"/> is false; this does not throw.</returns>
     Task<PutResult> PutAsync(ByteSequence key, ByteSequence value, PutOptions? options = null, CancellationToken cancellationToken = default);
+
+    /// <summary>Adds to a number atomically, and keeps the key's lease or remaining TTL. The number is stored as decimal text. A missing key counts as
+    /// 0.</summary>
+    /// <remarks>This takes one round trip if the key is new or this client was the last to change it. Concurrent increments of one key share a transaction and
+    /// its revision. A call that waits for an earlier transaction can take up to twice <see cref="RaftStoreClientOptions.Timeout"/>.</remarks>
+    /// <returns>The number after this increment.</returns>
+    /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.NotANumber"/> or <see cref="RaftStoreErrorCode.Overflow"/>.</exception>
+    Task<long> IncrementAsync(ByteSequence key, long amount = 1, IncrementOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Deletes one key. Deleting a missing key succeeds, with 0 deleted.</summary>
     /// <returns>What was deleted. If the condition did not hold, <see cref="DeleteResult.Applied"/> is false; this does not throw.</returns>

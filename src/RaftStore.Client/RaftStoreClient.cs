@@ -8,6 +8,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
     private readonly ClientContext _context;
     private readonly RequestRunner _runner;
     private readonly GetBatcher _gets;
+    private readonly Incrementer _increments;
     private readonly LeaseKeeper _keeper;
     private readonly HistoryClient _history;
     private readonly Lazy<Task> _closing;
@@ -33,6 +34,8 @@ public sealed class RaftStoreClient : IRaftStoreClient
             .ForEach(handler => _context.RunCallback(nameof(StateChanged), () => handler(this, change)));
         _gets = new GetBatcher(_context, _runner, (key, timeout, caller) => SendGetAsync(key, options: null, timeout, caller));
         _keeper = new LeaseKeeper(_context, _runner);
+        _increments = new Incrementer(_context, this);
+        _runner.Restores.Superseded += _keeper.LoseAll;
         _history = new HistoryClient(_context, _runner);
         _closing = new Lazy<Task>(CloseAsync);
         Leases = new LeaseClient(_runner, _keeper);
@@ -49,6 +52,12 @@ public sealed class RaftStoreClient : IRaftStoreClient
 
     /// <inheritdoc/>
     public RaftStoreConnectionState State => _runner.Endpoints.State;
+
+    /// <inheritdoc/>
+    public RaftStoreSerializer Serializer => _context.Options.Serializer;
+
+    /// <inheritdoc/>
+    public ClusterPosition? Cluster => _context.Cluster.Position;
 
     /// <inheritdoc/>
     public ILockClient Locks { get; }
@@ -73,6 +82,9 @@ public sealed class RaftStoreClient : IRaftStoreClient
 
     /// <summary>Injects faults, for tests.</summary>
     public FaultsClient Faults { get; }
+
+    /// <inheritdoc cref="EndpointSet.OutageCause"/>
+    internal string? OutageCause => _runner.Endpoints.OutageCause;
 
     /// <summary>Ends running calls and watches, cancels the <c>Lost</c> token of every lock and lease, releases them, and closes the connections. If the
     /// cluster does not respond, disposal takes about 5 seconds at most, and the locks expire after their TTL.</summary>
@@ -112,6 +124,10 @@ public sealed class RaftStoreClient : IRaftStoreClient
         PutKeyResponse result = response.Read(ApiJson.Default.PutKeyResponse);
         return new PutResult { Applied = true, Revision = result.Revision, Version = result.Version, Previous = StoreEntry.OrNull(result.Prev) };
     }
+
+    /// <inheritdoc/>
+    public Task<long> IncrementAsync(ByteSequence key, long amount = 1, IncrementOptions? options = null, CancellationToken cancellationToken = default) =>
+        _increments.IncrementAsync(key, amount, options, cancellationToken);
 
     /// <inheritdoc/>
     public async Task<DeleteResult> DeleteAsync(ByteSequence key, DeleteOptions? options = null, CancellationToken cancellationToken = default) =>
@@ -204,9 +220,9 @@ public sealed class RaftStoreClient : IRaftStoreClient
     /// <inheritdoc/>
     public async Task<long> GetRevisionAsync(CancellationToken cancellationToken = default)
     {
-        // Listing one lease is the cheapest linearizable read that needs no permission. Every new watch reads the revision, so use the watches' shared HTTP/2
-        // connection.
-        ApiRequest request = ApiRequest.Read("/v1/leases?limit=1", "revision") with { IsMultiplexed = true };
+        // Listing one lease is the cheapest linearizable read that needs no permission. Every new watch reads the revision, and later writes wait for
+        // that, so it must not queue behind other reads.
+        ApiRequest request = ApiRequest.Read("/v1/leases?limit=1", "revision") with { Lane = CallLane.Watches };
         return (await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false)).EnsureSuccess().Revision;
     }
 

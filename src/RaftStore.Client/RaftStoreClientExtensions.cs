@@ -87,6 +87,28 @@ public static class RaftStoreClientExtensions
         return KeyUpdater.UpdateAsync(client, key, update, fence: null, cancellationToken);
     }
 
+    /// <summary>Adds 1 to a number; see <see cref="IRaftStoreClient.IncrementAsync"/>.</summary>
+    public static Task<long> IncrementAsync(this IRaftStoreClient client, ByteSequence key, CancellationToken cancellationToken) =>
+        client.IncrementAsync(key, 1, options: null, cancellationToken);
+
+    /// <summary>Adds to a number; see <see cref="IRaftStoreClient.IncrementAsync"/>.</summary>
+    public static Task<long> IncrementAsync(this IRaftStoreClient client, ByteSequence key, long amount, CancellationToken cancellationToken) =>
+        client.IncrementAsync(key, amount, options: null, cancellationToken);
+
+    /// <summary>Returns a client that adds a prefix to every key, lock name and election name, and removes it from results. No key or range reaches beyond
+    /// the prefix. The result is cheap, and shares this client's connections. Disposing of it does nothing.</summary>
+    /// <remarks>Leases, revisions and idempotency keys belong to the whole cluster, and a <see cref="Fence"/> has its lock's full name. A prefix does not
+    /// replace permissions.</remarks>
+    /// <param name="client">The client, which may have a prefix already.</param>
+    /// <param name="prefix">The prefix. End it with a separator, because <c>shop1</c> also covers the keys of <c>shop10</c>.</param>
+    /// <exception cref="ArgumentException">The prefix is empty.</exception>
+    public static IRaftStoreClient WithPrefix(this IRaftStoreClient client, string prefix)
+    {
+        ArgumentNullException.ThrowIfNull(client);
+        ArgumentException.ThrowIfNullOrEmpty(prefix);
+        return client is ScopedClient outer ? new ScopedClient(outer.Parent, new(outer.Scope.Prefix + prefix)) : new ScopedClient(client, new(prefix));
+    }
+
     /// <summary>Begins a transaction.</summary>
     public static TxnBuilder Txn(this IRaftStoreClient client) => new(client);
 

@@ -28,14 +28,27 @@ public sealed class RaftStoreClientOptions
     /// <summary>The password of <see cref="User"/>.</summary>
     public string? Password { get; set; }
 
-    /// <summary>A machine token. For a token that expires, use <see cref="CredentialProvider"/>.</summary>
+    /// <summary>A file with the password of <see cref="User"/>, instead of <see cref="Password"/>. A final line break is ignored. The file is read again
+    /// whenever a node refuses a request.</summary>
+    public string? PasswordFile { get; set; }
+
+    /// <summary>A machine token. For a token that expires, use <see cref="TokenFile"/> or <see cref="CredentialProvider"/>.</summary>
     public string? Token { get; set; }
+
+    /// <summary>A file with a token. The file is read again whenever a node refuses a request.</summary>
+    public string? TokenFile { get; set; }
+
+    /// <summary>Reads the options again when a node refuses a request; null if they never change. The client takes only the user, the password and the token
+    /// from the result, and only if one of the endpoints is still the same. <c>AddRaftStoreClient</c> sets this property to read the configuration.</summary>
+    public Func<RaftStoreClientOptions>? ReloadOptions { get; set; }
 
     /// <summary>Supplies the credentials before the first call, and again whenever a node refuses them. Concurrent requests share one call to the credential
     /// provider.</summary>
     public Func<CancellationToken, ValueTask<RaftStoreCredentials>>? CredentialProvider { get; set; }
 
     /// <summary>A PEM file with the CAs to trust; null for the system's trust store. An intermediate CA is trusted even without its root.</summary>
+    /// <remarks>The client notices within a second when this file, <see cref="CertificateFile"/> or <see cref="KeyFile"/> changes, and opens new connections.
+    /// If the new content cannot be used, it logs a warning and keeps the old.</remarks>
     public string? CaFile { get; set; }
 
     /// <summary>A PEM file with the client certificate, followed by its intermediate CAs; null for none.</summary>
@@ -47,9 +60,20 @@ public sealed class RaftStoreClientOptions
     /// <summary>TLS options to use instead of <see cref="CaFile"/>, <see cref="CertificateFile"/> and <see cref="KeyFile"/>.</summary>
     public SslClientAuthenticationOptions? Tls { get; set; }
 
-    /// <summary>The id of the cluster to talk to, as <c>kvctl status</c> shows it. If null, all responding endpoints must belong to one cluster, and the client
-    /// never switches to another cluster.</summary>
+    /// <summary>Pins the client to the cluster with this id, as <c>kvctl status</c> shows it. A pinned client does not follow a restore. If null, the client
+    /// adopts the cluster at its endpoints, and later switches only to a cluster that was restored from that one.</summary>
     public string? ClusterId { get; set; }
+
+    /// <summary>The <see cref="IRaftStoreClient.Cluster"/> of an earlier client; null for none. The new client accepts only that cluster, or one that was
+    /// restored from it. <see cref="ClusterId"/> takes precedence.</summary>
+    public ClusterPosition? LastSeenCluster { get; set; }
+
+    /// <summary>False to stay with the first cluster seen, even without <see cref="ClusterId"/>.</summary>
+    internal bool FollowsRestores { get; set; } = true;
+
+    /// <summary>How long the client's cluster must stay without a leader before the client switches to a restored one. This is longer than an election, and
+    /// longer than the 3.3 s between renewals of a lock with the default TTL. So a holder learns of the restore before another client switches.</summary>
+    internal TimeSpan RestoreDelay { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Allows endpoints that are not members of the cluster. By default, requests fail if at least half of the endpoints are both unreachable and
     /// missing from the member list, because the client may then have reached the wrong cluster.</summary>
@@ -60,21 +84,22 @@ public sealed class RaftStoreClientOptions
     /// can safely retry only its first 256 writes without a session.</summary>
     public bool ExactlyOnce { get; set; } = true;
 
-    /// <summary>Whether watches, lock waits and renewals share HTTP/2 connections; true by default. The client falls back to HTTP/1.1 for a proxy that
-    /// refuses HTTP/2.</summary>
+    /// <summary>Whether requests share HTTP/2 connections, normally one or two per node; true by default. The client falls back to HTTP/1.1 for a proxy that
+    /// refuses HTTP/2. Over HTTP/1.1, at most 32 writes and 12 linearizable reads run at a time, and each watch and lock wait needs a connection.</summary>
     public bool UseHttp2 { get; set; } = true;
 
     /// <summary>The default fence. Writes and transactions fail unless this lock is still held. An individual call can override the default fence.</summary>
     public Fence? Fence { get; set; }
 
-    /// <summary>How long one call may take, retries included. The default of 10 s is twice the server's own request timeout.</summary>
+    /// <summary>How long one call may take, retries included. The default of 10 s is twice the server's own request timeout. In a burst, calls queue
+    /// in the client. The time in the queue does not count while earlier calls get responses, but a call waits there for at most six times this long.</summary>
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>How long a repeatable request waits for one node before it tries the next node. The default is 2 s, and the wait doubles after each timeout.
     /// The client detects a frozen or isolated node long before this timeout, and switches to another node.</summary>
     public TimeSpan AttemptTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long connecting to one node may take; 1 s by default.</summary>
+    /// <summary>How long opening a TCP connection to one node may take; 1 s by default. A TLS handshake may take 10 s, or this time if it is longer.</summary>
     public TimeSpan ConnectTimeout { get; set; } = TimeSpan.FromSeconds(1);
 
     /// <summary>The first backoff after all endpoints have failed once; 40 ms by default. The backoff has jitter, and doubles until it is 8 times this
@@ -91,6 +116,10 @@ public sealed class RaftStoreClientOptions
     /// <summary>Adjusts, wraps or replaces an HTTP handler. The function is called once for each of the client's connection pools, and the client disposes of
     /// the result. Do not add retries: the client has its own.</summary>
     public Func<SocketsHttpHandler, HttpMessageHandler>? ConfigureHandler { get; set; }
+
+    /// <summary>Converts the values of typed calls, such as <c>GetAsync&lt;T&gt;</c>; JSON by default. A trimmed or native application needs a
+    /// <see cref="RaftStoreJsonSerializer"/> with its source-generated context.</summary>
+    public RaftStoreSerializer Serializer { get; set; } = RaftStoreSerializer.Default;
 
     /// <summary>The clock for timeouts, backoff, probes and leases.</summary>
     public TimeProvider TimeProvider { get; set; } = TimeProvider.System;
@@ -110,11 +139,11 @@ public sealed class RaftStoreClientOptions
     }
 
     /// <summary>Applies a connection string. Options that the string does not mention keep their values.</summary>
-    /// <remarks>The string has <c>Name=value</c> parts, separated by semicolons. The names are case-insensitive: Endpoints, User, Password, Token, Tls, CaFile,
-    /// CertificateFile, KeyFile, ClusterId, Zone, DiscoverMembers, ExactlyOnce, UseHttp2, Timeout, AttemptTimeout and ConnectTimeout. If the endpoints come
-    /// first in the string, you can omit <c>Endpoints=</c>. An endpoint without a scheme uses port 7400 by default, and https if there is a TLS file or
-    /// <c>Tls=true</c>. Times look like <c>500ms</c> or <c>10s</c>. If a value contains a semicolon, enclose the value in quotes. Inside a quoted value, write
-    /// the quote character twice.</remarks>
+    /// <remarks>The string has <c>Name=value</c> parts, separated by semicolons. The names are case-insensitive: Endpoints, User, Password, PasswordFile,
+    /// Token, TokenFile, Tls, CaFile, CertificateFile, KeyFile, ClusterId, Zone, DiscoverMembers, ExactlyOnce, UseHttp2, Timeout, AttemptTimeout and
+    /// ConnectTimeout. If the endpoints come first in the string, you can omit <c>Endpoints=</c>. An endpoint without a scheme uses port 7400 by default, and
+    /// https if there is a TLS file or <c>Tls=true</c>. Times look like <c>500ms</c> or <c>10s</c>. If a value contains a semicolon, enclose the value in
+    /// quotes. Inside a quoted value, write the quote character twice.</remarks>
     /// <exception cref="ArgumentException">The string is malformed. The exception message names the invalid part of the connection string, and never contains a
     /// secret.</exception>
     public void ApplyConnectionString(string connectionString) => ConnectionString.Apply(connectionString, this);
@@ -129,9 +158,13 @@ public sealed class RaftStoreClientOptions
             Require(IsEndpoint(endpoint), $"Endpoints: {ConnectionString.Show(endpoint?.OriginalString ?? "")} is not http://HOST:PORT or https://HOST:PORT.");
         }
 
-        Require((User is null) == (Password is null), "User and Password must be given together.");
-        Require(new object?[] { User, Token, CredentialProvider }.Count(given => given is not null) <= 1, "Give one of User, Token and CredentialProvider.");
-        _ = FixedCredentials();
+        Require(Password is null || PasswordFile is null, "Give either Password or PasswordFile.");
+        Require(Token is null || TokenFile is null, "Give either Token or TokenFile.");
+        Require((User is null) == ((Password ?? PasswordFile) is null), "User and Password must be given together.");
+        Require(new object?[] { User, Token ?? TokenFile, CredentialProvider }.Count(given => given is not null) <= 1,
+            "Give one of User, Token and CredentialProvider.");
+        _ = ReadCredentials();
+        Require(LastSeenCluster is null || HeaderValueValidator.IsVisibleAscii(LastSeenCluster.ClusterId ?? " "), "LastSeenCluster has an invalid id.");
         Require(ClusterId is null || HeaderValueValidator.IsVisibleAscii(ClusterId), "ClusterId must be the id that kvctl status shows.");
         Require(Zone is null || HeaderValueValidator.IsVisibleAscii(Zone), "Zone must be the name of a zone, as kvctl status shows it, or null.");
         RequireTime(Timeout, nameof(Timeout));
@@ -140,6 +173,7 @@ public sealed class RaftStoreClientOptions
         RequireTime(RetryDelay, nameof(RetryDelay));
         Require(UnreachableRounds is null or > 0, "UnreachableRounds must be at least 1.");
         Require(MaxResponseBytes > 0, "MaxResponseBytes must be at least 1.");
+        Require(Serializer is not null, "Serializer must not be null.");
         Require(TimeProvider is not null, "TimeProvider must not be null.");
         bool hasFiles = (CaFile ?? CertificateFile ?? KeyFile) is not null;
         Require(KeyFile is null || CertificateFile is not null, "KeyFile needs CertificateFile.");
@@ -164,8 +198,23 @@ public sealed class RaftStoreClientOptions
     internal static bool IsEndpoint(Uri? endpoint) =>
         endpoint is { IsAbsoluteUri: true, Scheme: "http" or "https", PathAndQuery: "/", UserInfo: "", Fragment: "" };
 
-    internal RaftStoreCredentials? FixedCredentials() =>
-        Token is not null ? RaftStoreCredentials.FromToken(Token) : User is not null ? RaftStoreCredentials.FromPassword(User, Password ?? "") : null;
+    /// <exception cref="ArgumentException">The credentials are malformed, or their file is missing or empty.</exception>
+    internal RaftStoreCredentials? ReadCredentials() =>
+        (Token ?? ReadSecret(TokenFile, nameof(TokenFile))?.Trim()) is { } token ? RaftStoreCredentials.FromToken(token)
+        : User is not null ? RaftStoreCredentials.FromPassword(User, Password ?? ReadSecret(PasswordFile, nameof(PasswordFile)) ?? "") : null;
+
+    private static string? ReadSecret(string? path, string name)
+    {
+        try
+        {
+            string? secret = path is null ? null : File.ReadAllText(path).TrimEnd('\r', '\n');
+            return secret is "" ? throw new ArgumentException($"{name} '{path}' is empty.") : secret;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new ArgumentException($"{name} '{path}' cannot be read: {e.Message}", e);
+        }
+    }
 
     private static void RequireTime(TimeSpan time, string name) => Require(time > TimeSpan.Zero && time <= MaxTime, $"{name} must be above 0, up to 24 days.");
 

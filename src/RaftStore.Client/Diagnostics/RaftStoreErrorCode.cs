@@ -36,7 +36,7 @@ public enum RaftStoreErrorCode
     /// <summary>The caller lacks a permission.</summary>
     Forbidden,
 
-    /// <summary>The endpoints do not all belong to the same cluster, or their cluster id has changed.</summary>
+    /// <summary>The endpoints do not all belong to the same cluster, or their cluster is neither the client's nor a restore that it may follow.</summary>
     WrongCluster,
 
     /// <summary>The key, member, user, role or token does not exist.</summary>
@@ -85,6 +85,12 @@ public enum RaftStoreErrorCode
 
     /// <summary>A time matches several revisions, because a leader's clock was wrong or the revisions have no time. The message names them.</summary>
     TimeInDoubt,
+
+    /// <summary>An increment found a value that is not a decimal 64-bit integer.</summary>
+    NotANumber,
+
+    /// <summary>The result of an increment does not fit into a 64-bit integer.</summary>
+    Overflow,
 }
 
 /// <summary>Maps the errors of the HTTP API to codes.</summary>

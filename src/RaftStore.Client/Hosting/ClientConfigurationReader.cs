@@ -15,6 +15,8 @@ internal static class ClientConfigurationReader
         ["User"] = (options, text) => options.User = text,
         ["Password"] = (options, text) => options.Password = text,
         ["Token"] = (options, text) => options.Token = text,
+        ["PasswordFile"] = (options, text) => options.PasswordFile = text,
+        ["TokenFile"] = (options, text) => options.TokenFile = text,
         ["CaFile"] = (options, text) => options.CaFile = text,
         ["CertificateFile"] = (options, text) => options.CertificateFile = text,
         ["KeyFile"] = (options, text) => options.KeyFile = text,
@@ -32,6 +34,7 @@ internal static class ClientConfigurationReader
 
     private static readonly Dictionary<string, Action<RaftStoreClientSettings, string>> SettingSetters = new(StringComparer.OrdinalIgnoreCase)
     {
+        ["KeyPrefix"] = (settings, text) => settings.KeyPrefix = text,
         ["DisableHealthChecks"] = (settings, text) => settings.DisableHealthChecks = Flag(text),
         ["HealthCheckTimeout"] = (settings, text) => settings.HealthCheckTimeout = Time(text),
         ["DisableTracing"] = (settings, text) => settings.DisableTracing = Flag(text),

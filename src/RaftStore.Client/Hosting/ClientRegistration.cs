@@ -37,8 +37,9 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
             options.TimeProvider = provider.GetService<TimeProvider>() ?? options.TimeProvider;
             configure(options);
         });
-        services.TryAddKeyedSingleton(Key, (provider, _) => new RaftStoreClient(OptionsOf(provider)));
-        services.TryAddKeyedSingleton<IRaftStoreClient>(Key, (provider, _) => provider.GetRequiredKeyedService<RaftStoreClient>(Key));
+        services.TryAddKeyedSingleton(Key, (provider, _) => CreateClient(provider));
+        services.TryAddKeyedSingleton<IRaftStoreClient>(Key, (provider, _) => settings.KeyPrefix is { Length: > 0 } prefix
+            ? provider.GetRequiredKeyedService<RaftStoreClient>(Key).WithPrefix(prefix) : provider.GetRequiredKeyedService<RaftStoreClient>(Key));
         if (!settings.DisableHealthChecks)
         {
             services.AddHealthChecks().Add(new HealthCheckRegistration(
@@ -69,6 +70,17 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
 
         ClientConfigurationReader.Validate(options, ConnectionName);
         return ValidateOptionsResult.Success;
+    }
+
+    private RaftStoreClient CreateClient(IServiceProvider provider)
+    {
+        // This factory reads the configuration and runs the application's callbacks again. It validates nothing, so that a bad TLS file does not hold back
+        // a new password.
+        OptionsFactory<RaftStoreClientOptions> factory = new(
+            provider.GetServices<IConfigureOptions<RaftStoreClientOptions>>(), provider.GetServices<IPostConfigureOptions<RaftStoreClientOptions>>());
+        RaftStoreClientOptions options = OptionsOf(provider).Clone();
+        options.ReloadOptions ??= () => factory.Create(OptionsName);
+        return new RaftStoreClient(options);
     }
 
     private RaftStoreClientOptions OptionsOf(IServiceProvider provider) =>

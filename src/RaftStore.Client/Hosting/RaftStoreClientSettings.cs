@@ -1,8 +1,12 @@
 namespace RaftStore.Client.Hosting;
 
-/// <summary>Settings for the health check, traces and metrics that <c>AddRaftStoreClient</c> registers.</summary>
+/// <summary>Settings for the client, health check, traces and metrics that <c>AddRaftStoreClient</c> registers.</summary>
 public sealed class RaftStoreClientSettings
 {
+    /// <summary>Limits the registered <see cref="IRaftStoreClient"/>, and every provider that uses it, to a prefix; null for none. See
+    /// <see cref="RaftStoreClientExtensions.WithPrefix"/>. The registered <see cref="RaftStoreClient"/> and live configuration see all keys.</summary>
+    public string? KeyPrefix { get; set; }
+
     /// <summary>Leaves out the health check, which is named <c>raftstore</c>, or <c>raftstore_NAME</c> for a keyed client.</summary>
     public bool DisableHealthChecks { get; set; }
 

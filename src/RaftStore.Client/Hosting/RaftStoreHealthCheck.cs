@@ -14,7 +14,7 @@ internal sealed class RaftStoreHealthCheck(IRaftStoreClient client, TimeSpan tim
         try
         {
             revision = await client.GetRevisionAsync(either.Token).ConfigureAwait(false);
-            return client is RaftStoreClient { Maintenance: var maintenance }
+            return ((client as ScopedClient)?.Parent ?? client) is RaftStoreClient { Maintenance: var maintenance }
                 ? Rate(await maintenance.ClusterAsync(cancellationToken: either.Token).ConfigureAwait(false), revision.Value) : HealthCheckResult.Healthy();
         }
         catch (Exception e) when (e is RaftStoreException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
@@ -42,7 +42,9 @@ internal sealed class RaftStoreHealthCheck(IRaftStoreClient client, TimeSpan tim
 
     private string Explain(Exception failure) => (failure, client.State) switch
     {
-        (RaftStoreException { IsTransient: false }, _) => $"RaftStore refused the request: {failure.Message}",
+        (RaftStoreException { IsTransient: false } or RaftStoreException { IsDenied: true }, _) => $"RaftStore refused the request: {failure.Message}",
+        _ when (client as RaftStoreClient)?.OutageCause is { } cause => $"RaftStore cannot be used: {cause}.",
+        (RaftStoreException { Status: null, Code: RaftStoreErrorCode.Unavailable }, _) => failure.Message,
         (_, RaftStoreConnectionState.Disconnected or RaftStoreConnectionState.Connecting) => "No node of RaftStore responds.",
         _ => "RaftStore has no quorum: a majority did not confirm a read in time.",
     };

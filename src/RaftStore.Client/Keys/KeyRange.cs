@@ -28,6 +28,8 @@ public readonly record struct KeyRange
 
     internal bool IsOneKey => _kind == RangeKind.Key;
 
+    internal bool IsPrefix => _kind == RangeKind.Prefix;
+
     /// <summary>The keys that begin with <paramref name="prefix"/>; an empty prefix is every key.</summary>
     public static KeyRange Prefix(ByteSequence prefix)
     {

@@ -18,8 +18,9 @@ internal sealed class KeyUpdater
     public static async Task<StoreEntry> UpdateAsync(
         IRaftStoreClient client, ByteSequence key, Func<StoreEntry?, ByteSequence> update, Fence? fence, CancellationToken caller)
     {
-        KeyUpdater updater = OfClient.GetValue(client, static _ => new());
-        KeySemaphore turns = updater.Join(key);
+        (IRaftStoreClient owner, ByteSequence fullKey) = client is ScopedClient scoped ? (scoped.Parent, scoped.Scope.Add(key)) : (client, key);
+        KeyUpdater updater = OfClient.GetValue(owner, static _ => new());
+        KeySemaphore turns = updater.Join(fullKey);
         bool hasTurn = false;
         try
         {
@@ -34,7 +35,7 @@ internal sealed class KeyUpdater
         }
         finally
         {
-            updater.Leave(key, turns, hasTurn);
+            updater.Leave(fullKey, turns, hasTurn);
         }
     }
 

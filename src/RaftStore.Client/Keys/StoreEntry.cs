@@ -28,6 +28,21 @@ public sealed record StoreEntry(ByteSequence Key, ByteSequence Value)
     /// <exception cref="JsonException">The value is not JSON of that type.</exception>
     public Entry<T> As<T>(JsonTypeInfo<T> type) => With(JsonSerializer.Deserialize(Value.Span, type)!);
 
+    /// <summary>Converts the value, usually with <see cref="IRaftStoreClient.Serializer"/>.</summary>
+    /// <exception cref="JsonException">The value is not JSON of that type. Other serializers have their own exceptions.</exception>
+    public Entry<T> As<T>(RaftStoreSerializer serializer)
+    {
+        ArgumentNullException.ThrowIfNull(serializer);
+        try
+        {
+            return With(serializer.Deserialize<T>(Value));
+        }
+        catch (JsonException e)
+        {
+            throw new JsonException($"The value of '{Key}' is not JSON of {typeof(T)}. {e.Message}", e.Path, e.LineNumber, e.BytePositionInLine, e);
+        }
+    }
+
     internal Entry<T> With<T>(T value) =>
         new(Key, value) { CreateRevision = CreateRevision, ModRevision = ModRevision, Version = Version, Lease = Lease, LastChange = LastChange };
 
@@ -37,7 +52,7 @@ public sealed record StoreEntry(ByteSequence Key, ByteSequence Value)
     internal static StoreEntry? OrNull(KvItem? item) => item is null ? null : Of(item);
 }
 
-/// <summary>One version of one key, with its value read from JSON.</summary>
+/// <summary>One version of one key, with a typed value.</summary>
 /// <param name="Key">The key. <c>ToString()</c> gives its text.</param>
 /// <param name="Value">The value.</param>
 public sealed record Entry<T>(ByteSequence Key, T Value)

@@ -71,6 +71,9 @@ public sealed class TxnBuilder
     public TxnBuilder IfValue(ByteSequence key, ByteSequence value, TxnOperator how = TxnOperator.Equal) =>
         If(KeyRange.Only(key), "value", how, value.Memory, ApiJson.Default.ReadOnlyMemoryByte);
 
+    /// <summary>Requires that the key holds exactly the bytes that the client's serializer writes for this value.</summary>
+    public TxnBuilder IfValue<T>(ByteSequence key, T value) => IfValue(key, RaftStoreSerializer.Of(_client).Serialize(value), TxnOperator.Equal);
+
     /// <summary>Requires that the key has this lease; 0 means that it has none.</summary>
     public TxnBuilder IfLease(ByteSequence key, long lease) =>
         If(KeyRange.Only(key), "lease", TxnOperator.Equal, lease.ToString(CultureInfo.InvariantCulture), ApiJson.Default.String);
@@ -100,6 +103,10 @@ public sealed class TxnBuilder
         new(Put: new(key.Memory, value.Memory, withPrevious, ttl is { } time ? ApiDuration.Format(time) : null,
             lease is { } id and not 0 ? id.ToString(CultureInfo.InvariantCulture) : null)),
         writes: true);
+
+    /// <summary>Writes a key with a value that the client's serializer converts; see the other overload.</summary>
+    public TxnBuilder Put<T>(ByteSequence key, T value, TimeSpan? ttl = null, long? lease = null, bool withPrevious = false) =>
+        Put(key, RaftStoreSerializer.Of(_client).Serialize(value), ttl, lease, withPrevious);
 
     /// <summary>Writes a key with a JSON value; see the other overload.</summary>
     public TxnBuilder Put<T>(ByteSequence key, T value, JsonTypeInfo<T> type, TimeSpan? ttl = null, long? lease = null) =>
@@ -136,6 +143,16 @@ public sealed class TxnBuilder
 
     /// <summary>The conditions and operations in the form of the HTTP API. In tests, a fake client can call this method to inspect the transaction.</summary>
     public TransactionRequest ToRequest() => new(_conditions, _success, _failure);
+
+    /// <summary>Copies this transaction for another client, with other keys.</summary>
+    internal TxnBuilder With(IRaftStoreClient client, TransactionRequest request)
+    {
+        TxnBuilder copy = new(client) { Fence = Fence, IdempotencyKey = IdempotencyKey, Writes = Writes };
+        copy._conditions.AddRange(request.Compare ?? []);
+        copy._success.AddRange(request.Success ?? []);
+        copy._failure.AddRange(request.Failure ?? []);
+        return copy;
+    }
 
     private TxnBuilder If<T>(KeyRange range, string target, TxnOperator how, T value, JsonTypeInfo<T> type)
     {

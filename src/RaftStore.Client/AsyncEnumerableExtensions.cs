@@ -1,0 +1,16 @@
+using System.Runtime.CompilerServices;
+
+namespace RaftStore.Client;
+
+/// <summary>.NET 8 has no LINQ for asynchronous sequences.</summary>
+internal static class AsyncEnumerableExtensions
+{
+    public static async IAsyncEnumerable<TResult> MapAsync<T, TResult>(
+        this IAsyncEnumerable<T> source, Func<T, TResult> map, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        await foreach (T item in source.WithCancellation(cancellationToken).ConfigureAwait(false))
+        {
+            yield return map(item);
+        }
+    }
+}

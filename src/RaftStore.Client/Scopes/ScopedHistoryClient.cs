@@ -1,0 +1,46 @@
+namespace RaftStore.Client;
+
+/// <summary>The history of the keys in a scope.</summary>
+internal sealed class ScopedHistoryClient(IHistoryClient parent, KeyScope scope) : IHistoryClient
+{
+    public Task<ResolvedMoment> ResolveAsync(
+        Moment? moment, ReadConsistency consistency = ReadConsistency.Linearizable, CancellationToken cancellationToken = default) =>
+        parent.ResolveAsync(moment, consistency, cancellationToken);
+
+    public IAsyncEnumerable<RevisionSummary> LogAsync(KeyRange range, LogOptions? options = null, CancellationToken cancellationToken = default) =>
+        parent.LogAsync(scope.Add(range), options, cancellationToken).MapAsync(summary => Remove(summary), CancellationToken.None);
+
+    public IAsyncEnumerable<EntryDifference> DiffAsync(
+        KeyRange range, Moment from, DiffOptions? options = null, CancellationToken cancellationToken = default) =>
+        parent.DiffAsync(scope.Add(range), from, options, cancellationToken).MapAsync(difference => Remove(difference), CancellationToken.None);
+
+    public async Task<RevertResult> PreviewRevertAsync(ByteSequence prefix, Moment to, CancellationToken cancellationToken = default) =>
+        Remove(await parent.PreviewRevertAsync(scope.AddToPrefix(prefix), to, cancellationToken).ConfigureAwait(false));
+
+    public async Task<RevertResult> RevertAsync(ByteSequence prefix, Moment to, RevertOptions? options = null, CancellationToken cancellationToken = default) =>
+        Remove(await parent.RevertAsync(scope.AddToPrefix(prefix), to, options, cancellationToken).ConfigureAwait(false));
+
+    private RevisionSummary Remove(RevisionSummary summary) => new()
+    {
+        Revision = summary.Revision,
+        Info = summary.Info,
+        Puts = summary.Puts,
+        Deletes = summary.Deletes,
+        Changes = [.. summary.Changes.Select(change => new ChangeSummary { Kind = change.Kind, Key = scope.Remove(change.Key), Version = change.Version })],
+        CommonPrefix = scope.Remove(summary.CommonPrefix),
+    };
+
+    private EntryDifference Remove(EntryDifference difference) =>
+        new() { Key = scope.Remove(difference.Key), Before = scope.RemoveOrNull(difference.Before), After = scope.RemoveOrNull(difference.After) };
+
+    private RevertResult Remove(RevertResult result) => new()
+    {
+        Applied = result.Applied,
+        Revision = result.Revision,
+        To = result.To,
+        Puts = result.Puts,
+        Deletes = result.Deletes,
+        Leased = result.Leased,
+        LeasedKeys = [.. result.LeasedKeys.Where(scope.Contains).Select(scope.Remove)],
+    };
+}

@@ -1,0 +1,24 @@
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using RaftStore.Providers.Tests.Support;
+using static RaftStore.Providers.Tests.Hosting.TestHosts;
+
+namespace RaftStore.Providers.Tests.Hosting;
+
+public sealed class KeyPrefixTests(SingleNode node)
+{
+    [Fact]
+    public async Task KeyPrefix_InTheConfiguration_ScopesTheInjectedClient()
+    {
+        string prefix = SingleNode.NewPrefix();
+        HostApplicationBuilder builder =
+            Builder(node.Cluster.ConnectionString, $"RaftStore:Client:KeyPrefix={prefix}", "RaftStore:Client:HealthCheckTimeout=2m");
+        builder.AddRaftStoreClient("store");
+        using IHost host = await builder.StartAsync();
+
+        await host.Get<IRaftStoreClient>().PutAsync("key", "1");
+
+        Assert.Equal("1", await node.Client.GetStringAsync(prefix + "key"));
+        Assert.Equal(1, (await host.Get<HealthCheckService>().CheckHealthAsync()).Entries["raftstore"].Data["members"]);
+    }
+}
