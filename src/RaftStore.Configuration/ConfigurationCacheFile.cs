@@ -15,11 +15,24 @@ internal sealed class ConfigurationCacheFile(string path, string prefix, RaftSto
     private readonly string _path = Path.GetFullPath(path);
     private readonly string[] _endpoints = [.. client.Endpoints.Select(endpoint => endpoint.Authority)];
 
+    /// <summary>True while the file holds the values of another cluster or prefix.</summary>
+    private bool _isForeign;
+
+    /// <summary>Why <see cref="TryLoad"/> returned null, as a sentence.</summary>
+    public string? Problem { get; private set; }
+
+    /// <summary>Replaces the file. An empty configuration never replaces a foreign one, because the endpoints or the prefix may be a mistake.</summary>
     /// <exception cref="InvalidOperationException">The file cannot be written. A failed write leaves the existing cache file intact.</exception>
-    public void Save(long revision, Dictionary<string, string?> values)
+    public void Save(LoadedConfiguration loaded)
     {
+        _isForeign &= loaded.Values.Count == 0;
+        if (_isForeign)
+        {
+            return;
+        }
+
         byte[] json = JsonSerializer.SerializeToUtf8Bytes(
-            new(prefix, client.ClusterId, _endpoints, revision, values), ConfigurationCacheJson.Default.CachedConfiguration);
+            new(prefix, client.ClusterId, _endpoints, loaded), ConfigurationCacheJson.Default.CachedConfiguration);
 
         // Instances may share the file, so each write has its own temporary name. WriteThrough makes the bytes durable before the rename.
         string temporary = $"{_path}.{Guid.NewGuid():N}.tmp";
@@ -52,8 +65,8 @@ internal sealed class ConfigurationCacheFile(string path, string prefix, RaftSto
         }
     }
 
-    /// <exception cref="InvalidDataException">The file is missing, damaged, or belongs to another source.</exception>
-    public CachedConfiguration Load()
+    /// <returns>Null if the file is missing, damaged, or belongs to another source.</returns>
+    public LoadedConfiguration? TryLoad()
     {
         CachedConfiguration? content;
         try
@@ -64,13 +77,17 @@ internal sealed class ConfigurationCacheFile(string path, string prefix, RaftSto
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException)
         {
-            throw Unusable(e is FileNotFoundException or DirectoryNotFoundException ? "does not exist yet" : $"cannot be read ({e.Message})");
+            return Unusable(e is FileNotFoundException or DirectoryNotFoundException ? "does not exist yet" : $"cannot be read ({e.Message})");
         }
 
-        return content is not { Endpoints: not null, Values: not null } ? throw Unusable("is damaged")
-            : content.Prefix != prefix ? throw Unusable($"belongs to the prefix '{content.Prefix}'")
-            : !IsOfThisCluster(content) ? throw Unusable($"belongs to another cluster, at {string.Join(',', content.Endpoints)}")
-            : content;
+        if (content is not { Endpoints: not null, Loaded: { Cluster: not null, Values: not null, Json: not null } })
+        {
+            return Unusable("is damaged");
+        }
+
+        _isForeign = content.Prefix != prefix || !IsOfThisCluster(content);
+        return !_isForeign ? content.Loaded : Unusable(
+            content.Prefix != prefix ? $"belongs to the prefix '{content.Prefix}'" : $"belongs to another cluster, at {string.Join(',', content.Endpoints)}");
     }
 
     private static byte[] HeaderOf(ReadOnlySpan<byte> json) => Encoding.ASCII.GetBytes(Convert.ToHexString(SHA256.HashData(json)) + "\n");
@@ -81,11 +98,18 @@ internal sealed class ConfigurationCacheFile(string path, string prefix, RaftSto
     private bool IsOfThisCluster(CachedConfiguration content) => content.ClusterId is not null && client.ClusterId is not null
         ? content.ClusterId.Equals(client.ClusterId, StringComparison.OrdinalIgnoreCase) : content.Endpoints.Intersect(_endpoints).Any();
 
-    private InvalidDataException Unusable(string reason) => new($"The last good copy '{_path}' {reason}.");
+    private LoadedConfiguration? Unusable(string reason)
+    {
+        Problem = $"The last good copy '{_path}' {reason}.";
+        return null;
+    }
 }
 
-/// <summary>The values by configuration path, and the cluster, prefix and revision that they came from.</summary>
-internal sealed record CachedConfiguration(string Prefix, string? ClusterId, string[] Endpoints, long Revision, Dictionary<string, string?> Values);
+/// <summary>A configuration, and the options of the source that loaded it.</summary>
+internal sealed record CachedConfiguration(string Prefix, string? ClusterId, string[] Endpoints, LoadedConfiguration Loaded);
+
+/// <summary>The values by configuration path, the cluster and revision that they came from, and the last valid text of each JSON key.</summary>
+internal sealed record LoadedConfiguration(ClusterPosition Cluster, Dictionary<string, string?> Values, Dictionary<string, string> Json);
 
 [JsonSourceGenerationOptions(JsonSerializerDefaults.Web, WriteIndented = true)]
 [JsonSerializable(typeof(CachedConfiguration))]

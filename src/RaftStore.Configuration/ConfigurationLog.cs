@@ -8,7 +8,7 @@ internal static partial class ConfigurationLog
     [LoggerMessage(200, LogLevel.Debug, "Loaded revision {Revision} of the configuration '{Prefix}'.")]
     public static partial void Loaded(ILogger log, string prefix, long revision);
 
-    [LoggerMessage(201, LogLevel.Warning, "RaftStore is unavailable. The configuration '{Prefix}' starts with the last good copy, of revision {Revision}.")]
+    [LoggerMessage(201, LogLevel.Warning, "The configuration '{Prefix}' cannot be loaded, and starts with the last good copy, of revision {Revision}.")]
     public static partial void StartedFromCopy(ILogger log, string prefix, long revision, Exception exception);
 
     [LoggerMessage(202, LogLevel.Warning, "The optional configuration '{Prefix}' starts without values.")]
@@ -28,4 +28,7 @@ internal static partial class ConfigurationLog
 
     [LoggerMessage(207, LogLevel.Error, "The last good copy could not be written, and is out of date.")]
     public static partial void SaveFailed(ILogger log, Exception exception);
+
+    [LoggerMessage(208, LogLevel.Error, "The key '{Key}' is not a valid JSON object. It keeps its last valid values, if any. {Reason}")]
+    public static partial void InvalidJson(ILogger log, string key, string reason);
 }

@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Configuration.Memory;
-
 namespace RaftStore.Configuration;
 
 /// <summary>Gives the current thread a fixed snapshot of each provider's values. A provider's values are captured when the thread first reads them, and stay
@@ -13,12 +11,12 @@ internal sealed class ConfigurationReadScope : IDisposable
     private static ConfigurationReadScope? _current;
 
     private readonly ConfigurationReadScope? _outer = _current;
-    private Dictionary<object, MemoryConfigurationProvider>? _pinned;
+    private Dictionary<object, ConfigurationSnapshot>? _pinned;
 
     public static ConfigurationReadScope Begin() => _current = new ConfigurationReadScope();
 
     /// <summary>Returns the current scope's snapshot of the provider's values. Outside a scope, returns the latest values.</summary>
-    public static MemoryConfigurationProvider Pin(object provider, MemoryConfigurationProvider latest) =>
+    public static ConfigurationSnapshot Pin(object provider, ConfigurationSnapshot latest) =>
         _current is not { } scope || (scope._pinned ??= []).TryAdd(provider, latest) ? latest : scope._pinned[provider];
 
     public void Dispose() => _current = _outer;

@@ -8,7 +8,7 @@ namespace Microsoft.Extensions.Configuration;
 /// <summary>Adds the keys of a RaftStore prefix to the configuration.</summary>
 public static class RaftStoreConfigurationExtensions
 {
-    /// <summary>Adds the keys below a prefix, and reloads them once for each revision that changes them. With the prefix <c>config/web/</c>, the key
+    /// <summary>Adds the keys below a prefix, and reloads the newest revision whenever they change. With the prefix <c>config/web/</c>, the key
     /// <c>config/web/Limits/Max</c> is the path <c>Limits:Max</c>. Values are UTF-8 text.</summary>
     /// <remarks>Loading blocks until the store responds or the client times out. Loading throws <see cref="InvalidOperationException"/> if the store cannot be
     /// read and there is no fallback; see <see cref="RaftStoreConfigurationOptions"/>. Disposing of the configuration ends the watch.</remarks>
@@ -22,11 +22,18 @@ public static class RaftStoreConfigurationExtensions
         this IConfigurationBuilder builder, string connectionName, string prefix, Action<RaftStoreConfigurationOptions>? configure = null)
     {
         ArgumentException.ThrowIfNullOrEmpty(connectionName);
-        return Add(builder, prefix, configure, (others, configureClient) =>
+        return Add(builder, prefix, configure, Read);
+
+        RaftStoreClientOptions Read(IConfigurationBuilder others, Action<RaftStoreClientOptions>? configureClient)
         {
             using ConfigurationRoot? temporary = others is IConfiguration ? null : BuildOtherSources(others);
-            return (temporary ?? (IConfiguration)others).GetRaftStoreClientOptions(connectionName, configureClient);
-        });
+            return (temporary ?? (IConfiguration)others).GetRaftStoreClientOptions(connectionName, client =>
+            {
+                // The temporary configuration never reloads, so new credentials need a new one.
+                client.ReloadOptions = temporary is null ? null : () => Read(others, configureClient);
+                configureClient?.Invoke(client);
+            });
+        }
     }
 
     /// <inheritdoc cref="AddRaftStore(IConfigurationBuilder, string, string, Action{RaftStoreConfigurationOptions})"/>

@@ -1,15 +1,13 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Text.Unicode;
 using System.Threading.Channels;
 using Microsoft.Extensions.Configuration;
-using Microsoft.Extensions.Configuration.Memory;
 using Microsoft.Extensions.Logging;
 using RaftStore.Client;
 
 namespace RaftStore.Configuration;
 
-/// <summary>Watches a prefix. For each revision in turn, a single loop replaces all values at once and then runs the reload callbacks. Published values are
-/// never modified, so readers need no lock.</summary>
+/// <summary>Watches a prefix with three loops. The first follows the store. The second replaces all values at once, and then runs the reload callbacks. The
+/// third saves the last good copy. A loop that is behind skips to the newest revision. Published values are never modified, so readers need no lock.</summary>
 [SuppressMessage("Usage", "VSTHRD002", Justification = "Load and Dispose are synchronous. What they wait for runs on the thread pool.")]
 internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, IDisposable
 {
@@ -22,47 +20,41 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private readonly string _prefix;
     private readonly bool _isOptional;
     private readonly RaftStoreClientOptions _clientOptions;
-    private readonly ConfigurationCacheFile? _copy;
+    private readonly ConfigurationCacheFile? _file;
+    private readonly ConfigurationMapper _mapper;
     private readonly ILogger _log;
     private readonly CancellationTokenSource _disposed = new();
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Channel<(StoreView View, ClusterPosition Cluster)> _unapplied = NewestOnly<(StoreView, ClusterPosition)>();
+    private readonly Channel<LoadedConfiguration> _unsaved = NewestOnly<LoadedConfiguration>();
+    private readonly object _publishing = new();
 
-    /// <summary>The newest values that are not saved yet. A reload never waits for the cache file: if the disk is slow, some revisions are not saved.</summary>
-    private readonly Channel<(long Revision, Dictionary<string, string?> Values)> _unsaved =
-        Channel.CreateBounded<(long, Dictionary<string, string?>)>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
-
-    private MemoryConfigurationProvider _values = Freeze([]);
+    private volatile ConfigurationSnapshot _snapshot = ConfigurationSnapshot.Copy([]);
     private Task? _saving;
-
-    /// <summary>The last revision read from the store. The revision of the cache file is never stored here.</summary>
-    private long _revision;
 
     public RaftStoreConfigurationProvider(string prefix, RaftStoreConfigurationOptions options, RaftStoreClientOptions clientOptions)
     {
         (_prefix, _isOptional, _clientOptions) = (prefix, options.Optional, clientOptions);
-        _copy = options.LastGoodCopyPath is { } path ? new ConfigurationCacheFile(path, prefix, clientOptions) : null;
+        _file = options.LastGoodCopyPath is { } path ? new ConfigurationCacheFile(path, prefix, clientOptions) : null;
         _log = (clientOptions.LoggerFactory ??= HostLog).CreateLogger(DeferredLogger.Category);
+        _mapper = new ConfigurationMapper(prefix, options, _log);
     }
 
     public DeferredLogger HostLog { get; } = new();
 
-    private MemoryConfigurationProvider Values => ConfigurationReadScope.Pin(this, Volatile.Read(ref _values));
+    private ConfigurationSnapshot Snapshot => ConfigurationReadScope.Pin(this, _snapshot);
 
-    public override bool TryGet(string key, out string? value) => Values.TryGet(key, out value);
+    public override bool TryGet(string key, out string? value) => Snapshot.Values.TryGetValue(key, out value);
 
-    public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) => Values.GetChildKeys(earlierKeys, parentPath);
+    public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) => Snapshot.GetChildKeys(earlierKeys, parentPath);
 
     /// <summary>Overrides a value in memory only, as .NET's file providers do. The next reload discards the override.</summary>
     public override void Set(string key, string? value)
     {
-        MemoryConfigurationProvider before, after;
-        do
+        lock (_publishing)
         {
-            before = Volatile.Read(ref _values);
-            after = Freeze(before);
-            after.Set(key, value);
+            Publish(new(new(_snapshot.Values, StringComparer.OrdinalIgnoreCase) { [key] = value }));
         }
-        while (Interlocked.CompareExchange(ref _values, after, before) != before);
     }
 
     /// <summary>Waits for the initial values. Calling this method again does nothing, because the watch keeps the values current.</summary>
@@ -71,171 +63,183 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         if (_saving is null)
         {
             _saving = Task.Run(SaveAsync);
+            _ = Task.Run(ReloadAsync);
             _ = Task.Run(RunAsync);
         }
 
         _loaded.Task.GetAwaiter().GetResult();
     }
 
-    /// <summary>Stops the watch loop. Waiting for the loop to end could deadlock, because a reload callback on the loop may call this method.</summary>
+    /// <summary>Stops the loops. Waiting for the reload loop could deadlock, because a reload callback may call this method.</summary>
     public void Dispose()
     {
-        _disposed.Cancel();
-        _unsaved.Writer.TryComplete();
+        Stop();
         _saving?.Wait(SaveTimeout);
     }
 
     public override string ToString() => $"RaftStore '{_prefix}'";
 
-    private static MemoryConfigurationProvider Freeze(IEnumerable<KeyValuePair<string, string?>> values) => new(new() { InitialData = values });
+    private static Channel<T> NewestOnly<T>() => Channel.CreateBounded<T>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
+
+    private static string KindOf(Exception e) => e is RaftStoreException failure ? failure.IsTransient ? "outage" : failure.Code.ToString() : e.GetType().Name;
+
+    private void Stop()
+    {
+        _disposed.Cancel();
+        _unapplied.Writer.TryComplete();
+        _unsaved.Writer.TryComplete();
+    }
+
+    private void Publish(ConfigurationSnapshot snapshot)
+    {
+        lock (_publishing)
+        {
+            // Microsoft.FeatureManagement reads Data by reflection, and keeps the dictionary until the next reload.
+            (_snapshot, Data) = (snapshot, snapshot.Values);
+        }
+    }
 
     private async Task RunAsync()
     {
-        string? reported = null;
-        while (!_disposed.IsCancellationRequested)
+        LoadedConfiguration? copy = null;
+        try
         {
-            long before = _revision;
+            copy = _file?.TryLoad();
+            _mapper.Remember(copy?.Json ?? []);
+            await FollowAsync(copy, reported: null).ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            if (TryStartWithoutStore(copy, e))
+            {
+                // From here on, only the copy's cluster or a restore of it may replace the copy's values.
+                _clientOptions.LastSeenCluster = copy is { Values.Count: > 0 } ? copy.Cluster : _clientOptions.LastSeenCluster;
+                await FollowAsync(copy: null, KindOf(e)).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Follows the store until disposal. It uses one client, which refuses an unrelated cluster. Throws only while <see cref="Load"/> waits.</summary>
+    /// <param name="copy">The last good copy, if <see cref="Load"/> waits.</param>
+    /// <param name="reported">The kind of failure that was logged last. A lasting failure is logged once.</param>
+    private async Task FollowAsync(LoadedConfiguration? copy, string? reported)
+    {
+        RaftStoreClient? client = null;
+        try
+        {
+            while (!_disposed.IsCancellationRequested)
+            {
+                try
+                {
+                    client ??= new RaftStoreClient(_clientOptions);
+                    await foreach (StoreView view in client.FollowAsync(_prefix, _disposed.Token).ConfigureAwait(false))
+                    {
+                        Receive(view, client.Cluster! with { Revision = view.Revision }, copy);
+                        reported = null;
+                    }
+                }
+                catch (Exception e) when (_loaded.Task.IsCompleted)
+                {
+                    if (!_disposed.IsCancellationRequested && reported != KindOf(e))
+                    {
+                        ConfigurationLog.FollowFailed(_log, _prefix, e);
+                        reported = KindOf(e);
+                    }
+                }
+
+                await Task.Delay(RetryDelay, _clientOptions.TimeProvider, _disposed.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+        finally
+        {
+            await (client?.DisposeAsync() ?? ValueTask.CompletedTask).ConfigureAwait(false);
+        }
+    }
+
+    private void Receive(StoreView view, ClusterPosition cluster, LoadedConfiguration? copy)
+    {
+        if (_loaded.Task.IsCompleted)
+        {
+            _unapplied.Writer.TryWrite((view, cluster));
+            return;
+        }
+
+        // At startup, another cluster may replace the copy, but not with nothing.
+        if (view.Count == 0 && copy is { Values.Count: > 0, Cluster: var old } && (old.ClusterId != cluster.ClusterId || old.Revision > cluster.Revision))
+        {
+            throw new EmptyClusterException($"The cluster has no keys below '{_prefix}', and is not the one that the last good copy came from. Restore "
+                + "the cluster, or put the keys and restart the application. To start without values, delete the copy.");
+        }
+
+        // Save the first copy synchronously, so that an unwritable path is noticed at startup and not during the next outage.
+        LoadedConfiguration loaded = Apply(view, cluster, isStrict: !_isOptional);
+        _file?.Save(loaded);
+        _loaded.SetResult();
+    }
+
+    private LoadedConfiguration Apply(StoreView view, ClusterPosition cluster, bool isStrict)
+    {
+        Dictionary<string, string?> values = _mapper.Map(view, isStrict);
+        Publish(new ConfigurationSnapshot(values));
+        ConfigurationLog.Loaded(_log, _prefix, view.Revision);
+        return new LoadedConfiguration(cluster, values, _mapper.ValidJson);
+    }
+
+    /// <summary>Lets <see cref="Load"/> return with the copy or without values, or makes it throw.</summary>
+    private bool TryStartWithoutStore(LoadedConfiguration? copy, Exception failure)
+    {
+        string message = $"The configuration '{_prefix}' could not be loaded from RaftStore. {failure.Message.TrimEnd('.')}.";
+        string withReason = $"{message} {_file?.Problem ?? "To start while the store is down, set LastGoodCopyPath or Optional."}";
+        bool hasFallback = failure is RaftStoreException { IsTransient: true } or EmptyClusterException
+            || (copy is not null && failure is RaftStoreException { Code: RaftStoreErrorCode.WrongCluster });
+        if (!hasFallback || (copy is null && !_isOptional))
+        {
+            // Nobody will dispose of a provider that failed to load.
+            Stop();
+            _loaded.TrySetException(new InvalidOperationException(hasFallback ? withReason : message, failure));
+            return false;
+        }
+
+        if (copy is null)
+        {
+            ConfigurationLog.StartedEmpty(_log, _prefix, _file is null ? failure : new InvalidOperationException(withReason, failure));
+        }
+        else
+        {
+            Publish(ConfigurationSnapshot.Copy(copy.Values));
+            ConfigurationLog.StartedFromCopy(_log, _prefix, copy.Cluster.Revision, failure);
+        }
+
+        return _loaded.TrySetResult();
+    }
+
+    private async Task ReloadAsync()
+    {
+        await foreach ((StoreView view, ClusterPosition cluster) in _unapplied.Reader.ReadAllAsync().ConfigureAwait(false))
+        {
             try
             {
-                await FollowAsync().ConfigureAwait(false);
-            }
-            catch (Exception e) when (!_loaded.Task.IsCompleted)
-            {
-                StartWithoutStore(e);
-                reported = KindOf(e);
+                if (!_disposed.IsCancellationRequested)
+                {
+                    _unsaved.Writer.TryWrite(Apply(view, cluster, isStrict: false));
+                    OnReload();
+                }
             }
             catch (Exception e)
             {
-                // A lasting failure is logged once.
-                if (!_disposed.IsCancellationRequested && (reported != KindOf(e) || _revision != before))
-                {
-                    ConfigurationLog.FollowFailed(_log, _prefix, e);
-                    reported = KindOf(e);
-                }
-            }
-
-            await Task.Delay(RetryDelay, _clientOptions.TimeProvider, _disposed.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-
-        static string KindOf(Exception e) => e is RaftStoreException failure ? failure.IsTransient ? "outage" : failure.Code.ToString() : e.GetType().Name;
-    }
-
-    /// <summary>Loads and watches the values. Each attempt uses a new client, because an existing client would reject the new cluster id after a
-    /// restore.</summary>
-    private async Task FollowAsync()
-    {
-        RaftStoreClient client = new(_clientOptions);
-        await using (client.ConfigureAwait(false))
-        {
-            await foreach (StoreView view in client.FollowAsync(_prefix, _disposed.Token).ConfigureAwait(false))
-            {
-                _disposed.Token.ThrowIfCancellationRequested();
-
-                // If the revision has decreased, the cluster has lost its data. Even a restore from a backup increases the revision. Keep the current
-                // configuration.
-                if (view.Revision < _revision)
-                {
-                    throw new InvalidOperationException(
-                        $"The store went back from revision {_revision} to {view.Revision}, so it is another cluster. Restart the application to use it.");
-                }
-
-                Apply(view);
+                // A reload callback threw. The exception does not prevent other reload callbacks from running, and does not unregister any.
+                ConfigurationLog.CallbackFailed(_log, _prefix, view.Revision, e);
             }
         }
-    }
-
-    private void Apply(StoreView view)
-    {
-        Dictionary<string, string?> values = ToValues(view);
-        _revision = view.Revision;
-        Volatile.Write(ref _values, Freeze(values));
-        ConfigurationLog.Loaded(_log, _prefix, view.Revision);
-        if (!_loaded.Task.IsCompleted)
-        {
-            // Save the first copy synchronously, so that an unwritable path is noticed at startup and not during the next outage.
-            _copy?.Save(view.Revision, values);
-            _loaded.SetResult();
-            return;
-        }
-
-        _unsaved.Writer.TryWrite((view.Revision, values));
-        try
-        {
-            OnReload();
-        }
-        catch (Exception e)
-        {
-            // A reload callback threw. The exception does not prevent other reload callbacks from running, and does not unregister any.
-            ConfigurationLog.CallbackFailed(_log, _prefix, view.Revision, e);
-        }
-    }
-
-    /// <summary>Maps keys to paths, ignoring case and treating '/' as ':'. If two keys map to the same path, the last one written wins.</summary>
-    private Dictionary<string, string?> ToValues(StoreView view)
-    {
-        HashSet<ByteSequence> changed = [.. view.Changes.Select(change => change.Entry.Key)];
-        Dictionary<string, StoreEntry> winners = new(view.Count, StringComparer.OrdinalIgnoreCase);
-        foreach (StoreEntry entry in view.Values.OrderByDescending(entry => entry.ModRevision))
-        {
-            string key = entry.Key.ToString();
-            if (!Utf8.IsValid(entry.Key.Span) || !Utf8.IsValid(entry.Value.Span))
-            {
-                if (changed.Contains(entry.Key))
-                {
-                    ConfigurationLog.NotText(_log, key);
-                }
-            }
-            else if (key[_prefix.Length..].Replace('/', ':') is { Length: > 0 } path && !winners.TryAdd(path, entry) && changed.Contains(winners[path].Key))
-            {
-                ConfigurationLog.Shadowed(_log, key, winners[path].Key.ToString());
-            }
-        }
-
-        return winners.ToDictionary(winner => winner.Key, string? (winner) => winner.Value.Value.ToString());
-    }
-
-    private void StartWithoutStore(Exception failure)
-    {
-        string message = $"The configuration '{_prefix}' could not be loaded from RaftStore. {failure.Message.TrimEnd('.')}.";
-        if (failure is not RaftStoreException { IsTransient: true })
-        {
-            Fail(new InvalidOperationException(message, failure));
-            return;
-        }
-
-        try
-        {
-            CachedConfiguration copy = _copy?.Load() ?? throw new InvalidDataException("To start while the store is down, set LastGoodCopyPath or Optional.");
-            Volatile.Write(ref _values, Freeze(copy.Values));
-            ConfigurationLog.StartedFromCopy(_log, _prefix, copy.Revision, failure);
-            _loaded.SetResult();
-        }
-        catch (Exception e) when (_isOptional)
-        {
-            ConfigurationLog.StartedEmpty(_log, _prefix, _copy is null ? failure : new InvalidOperationException($"{message} {e.Message}", failure));
-            _loaded.SetResult();
-        }
-        catch (Exception e)
-        {
-            Fail(new InvalidOperationException($"{message} {e.Message}", failure));
-        }
-    }
-
-    /// <summary>Makes <see cref="Load"/> throw. Also stops the background tasks, because nobody will dispose of a provider that failed to load.</summary>
-    private void Fail(Exception failure)
-    {
-        _disposed.Cancel();
-        _unsaved.Writer.TryComplete();
-        _loaded.SetException(failure);
     }
 
     private async Task SaveAsync()
     {
-        await foreach ((long revision, Dictionary<string, string?> values) in _unsaved.Reader.ReadAllAsync().ConfigureAwait(false))
+        await foreach (LoadedConfiguration loaded in _unsaved.Reader.ReadAllAsync().ConfigureAwait(false))
         {
             try
             {
-                _copy?.Save(revision, values);
+                _file?.Save(loaded);
             }
             catch (InvalidOperationException e)
             {
@@ -243,4 +247,6 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
             }
         }
     }
+
+    private sealed class EmptyClusterException(string message) : Exception(message);
 }

@@ -42,7 +42,7 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
     }
 
     [Fact]
-    public async Task Transactions_InRapidSuccession_GiveOneReloadEachAndNoMixedOptions()
+    public async Task Transactions_InRapidSuccession_ReloadInOrderWithoutMixedOptions()
     {
         const int Count = 200;
         await WritePairAsync(node.Client, 0);
@@ -58,8 +58,33 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
             Assert.Equal(seen.First, seen.Second);
         }
 
-        await UntilAsync("all revisions have arrived", () => reloads.Count >= Count);
-        Assert.Equal(Enumerable.Range(1, Count).Select(i => (i, i)), reloads);
+        await UntilAsync("the last revision has arrived", () => reloads.Contains((Count, Count)));
+        Assert.Equal(reloads.Select(pair => pair.Item1).Distinct().Order().Select(i => (i, i)), reloads);
+    }
+
+    [Fact]
+    public async Task Reload_AfterASlowCallback_SkipsToTheNewestRevision()
+    {
+        const int Count = 50;
+        using IHost host = await StartAsync(node.Cluster.ConnectionString);
+        using ManualResetEventSlim written = new();
+        ConcurrentQueue<int> reloads = [];
+        host.Get<IOptionsMonitor<Pair>>().OnChange(pair =>
+        {
+            reloads.Enqueue(pair.First);
+            written.Wait(Eventually.Deadline);
+        });
+
+        for (int i = 1; i <= Count; i++)
+        {
+            await WritePairAsync(node.Client, i);
+        }
+
+        written.Set();
+        await UntilAsync("the last revision has arrived", () => reloads.Contains(Count));
+
+        // Usually there are two. On a busy machine, the last changes are still on their way.
+        Assert.InRange(reloads.Count, 1, Count - 1);
     }
 
     /// <summary>The last row shows that the test does provoke a mix, and what the guide warns of.</summary>
@@ -191,36 +216,78 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
     }
 
     [Fact]
-    public async Task Source_AfterACompactionAndARestore_CatchesUpButIgnoresAnEmptiedCluster()
+    public async Task Source_AfterACompactionAndARestore_CatchesUp()
     {
-        await using RaftStoreTestCluster original = await RaftStoreTestCluster.StartAsync(1), replacement = await RaftStoreTestCluster.StartAsync(1);
-        RaftStoreClient before = original.CreateClient(), after = replacement.CreateClient();
-        await before.PutAsync(_prefix + "Obsolete", "1");
-        int port = original.Nodes[0].Endpoint.Port;
-        using IHost host = await StartAsync(original.ConnectionString, options => options.ConfigureClient = client => client.ConfigureHandler = handler =>
-        {
-            handler.ConnectCallback = (_, _) => new(new TcpClient("127.0.0.1", Volatile.Read(ref port)).GetStream());
-            return handler;
-        });
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, UseTls = true, UseAuthentication = true });
+        RaftStoreClient client = cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
+        await client.PutAsync(_prefix + "Old", "1");
+        RaftStoreTestSnapshot backup = await cluster.SaveSnapshotAsync();
+        RaftStoreTestLink link = cluster.CreateLink();
+        using IHost host = await StartAsync(cluster.ConnectionString, options => options.ConfigureClient = link.Attach);
         IConfiguration configuration = host.Get<IConfiguration>();
 
-        port = 1;
-        await original.Nodes[0].RestartAsync();
-        await before.DeleteAsync(_prefix + "Obsolete");
-        await WritePairAsync(before, 1);
-        await before.Maintenance.CompactAsync((await WritePairAsync(before, 2)).Revision);
-        port = original.Nodes[0].Endpoint.Port;
-        await UntilAsync("the compacted changes arrive", () => configuration["Second"] == "2" && configuration["Obsolete"] is null);
+        link.Cut();
+        await client.DeleteAsync(_prefix + "Old");
+        await WritePairAsync(client, 1);
+        await client.Maintenance.CompactAsync((await WritePairAsync(client, 2)).Revision);
+        link.Restore();
+        await UntilAsync("the compacted changes arrive", () => configuration["Second"] == "2" && configuration["Old"] is null);
 
-        port = replacement.Nodes[0].Endpoint.Port;
+        await cluster.RestoreAsync(backup);
+        await UntilAsync("the restored values arrive", () => configuration["Second"] is null && configuration["Old"] == "1");
+    }
+
+    /// <summary>The empty cluster has the higher revision, so only its id gives it away.</summary>
+    [Theory]
+    [InlineData("while the application runs")]
+    [InlineData("after a start from the copy")]
+    [InlineData("before the start")]
+    public async Task Source_EmptyClusterAtTheSameAddress_ErasesNeitherValuesNorCopy(string when)
+    {
+        await using RaftStoreTestCluster original = await RaftStoreTestCluster.StartAsync(1), empty = await RaftStoreTestCluster.StartAsync(1);
+        await WritePairAsync(original.CreateClient(), 1);
+        await empty.CreateClient().Maintenance.BumpRevisionAsync(100);
+        int port = original.Nodes[0].Endpoint.Port;
+        using IHost first = await StartAsync(original.ConnectionString, Configure);
+        string copy = await File.ReadAllTextAsync(CopyPath);
+
+        port = when == "after a start from the copy" ? 1 : empty.Nodes[0].Endpoint.Port;
         await original.Nodes[0].KillAsync();
-        await host.LoggedAsync("went back from revision");
-        Assert.Equal("2", configuration["Second"]);
+        using IHost host = when == "while the application runs" ? first : await StartAsync(original.ConnectionString + ";Timeout=1s", Configure);
+        port = empty.Nodes[0].Endpoint.Port;
 
-        // Like a restored cluster, this one now has another id, the keys, a higher revision and no history.
-        await WritePairAsync(after, 3);
-        await after.Maintenance.BumpRevisionAsync(100);
-        await UntilAsync("the restored values arrive", () => configuration["Second"] == "3");
+        await host.LoggedAsync("was not restored from this client's cluster");
+        Assert.Equal(("1", copy), (host.Get<IConfiguration>()["First"], await File.ReadAllTextAsync(CopyPath)));
+        await original.Nodes[0].RestartAsync();
+        await WritePairAsync(original.CreateClient(), 2);
+        port = original.Nodes[0].Endpoint.Port;
+        await empty.Nodes[0].KillAsync();
+        await UntilAsync("its own cluster's values arrive", () => host.Get<IConfiguration>()["First"] == "2");
+
+        void Configure(RaftStoreConfigurationOptions options)
+        {
+            (options.LastGoodCopyPath, options.Optional) = (CopyPath, true);
+            options.ConfigureClient = client => client.ConfigureHandler = handler =>
+            {
+                handler.ConnectCallback = (_, _) => new(new TcpClient("127.0.0.1", Volatile.Read(ref port)).GetStream());
+                return handler;
+            };
+        }
+    }
+
+    [Fact]
+    public async Task Start_WithTheCopyOfAnotherCluster_ReplacesItOnlyWithValues()
+    {
+        await WritePairAsync(node.Client, 1);
+        (await StartAsync(node.Cluster.ConnectionString, options => options.LastGoodCopyPath = CopyPath)).Dispose();
+        string copy = await File.ReadAllTextAsync(CopyPath);
+        await using RaftStoreTestCluster other = await RaftStoreTestCluster.StartAsync(1);
+
+        using IHost host = await StartAsync(other.ConnectionString, options => options.LastGoodCopyPath = CopyPath);
+
+        Assert.Equal((null, copy), (host.Get<IConfiguration>()["First"], await File.ReadAllTextAsync(CopyPath)));
+        await WritePairAsync(other.CreateClient(), 2);
+        await UntilAsync("the copy is replaced", () => File.ReadAllText(CopyPath) != copy);
     }
 
     [Fact]
