@@ -15,15 +15,18 @@ internal sealed class CacheKeys(string prefix)
 {
     /// <summary>The maximum length of an unhashed key: twice HybridCache's default limit. A key of this length fits within the server's 32 KiB limit for an
     /// HTTP request line, even if URL encoding turns each character into 9 bytes.</summary>
-    public const int MaxPlainChars = 2048;
+    private const int MaxPlainChars = 2048;
 
     private readonly string _plainPrefix = prefix + "e/";
+
+    /// <summary>False if the key is stored under its hash.</summary>
+    public static bool IsPlain(string key) => key.Length <= MaxPlainChars
+        && (!key.AsSpan().ContainsAnyInRange('\uD800', '\uDFFF') || Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(key)) == key);
 
     public string Entry(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
-        return key.Length <= MaxPlainChars && Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(key)) == key
-            ? _plainPrefix + key : $"{prefix}h/{Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(key.AsSpan())))}";
+        return IsPlain(key) ? _plainPrefix + key : $"{prefix}h/{Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(key.AsSpan())))}";
     }
 
     public string Deadline(string entryKey) => entryKey.Insert(prefix.Length, "s/");

@@ -20,8 +20,8 @@ internal sealed class LocalCacheInvalidator(HybridCache hybrid, IMemoryCache mem
     /// share the same read may still cache the stale value.</param>
     public void EvictIfChanged(string key, long version, bool hasFailed)
     {
-        // Always evict the local copy of a long key. Watch events cannot invalidate such a copy, because they contain only the key's hash.
-        if (key is null || (VersionOf(key) == version && key.Length <= CacheKeys.MaxPlainChars))
+        // Always evict the local copy of a hashed key. Watch events cannot invalidate such a copy, because they contain only the key's hash.
+        if (key is null || (VersionOf(key) == version && CacheKeys.IsPlain(key)))
         {
             return;
         }

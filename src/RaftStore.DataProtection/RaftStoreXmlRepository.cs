@@ -29,7 +29,7 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     public void StoreElement(XElement element, string friendlyName)
     {
         ArgumentNullException.ThrowIfNull(element);
-        byte[] xml = Encoding.UTF8.GetBytes(element.ToString(SaveOptions.DisableFormatting));
+        byte[] xml = Serialize(element);
         string name = string.Concat((friendlyName ?? "").Take(MaxNameLength).Select(letter => char.IsAsciiLetterOrDigit(letter) ? letter : '-'));
         client.PutAsync($"{prefix}{name}.{Convert.ToHexString(SHA256.HashData(xml), 0, HashBytes)}", xml).GetAwaiter().GetResult();
     }
@@ -44,6 +44,18 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
 
     private IEnumerable<StoreEntry> List() =>
         client.ListAsync(prefix).GetAwaiter().GetResult().Entries.Where(entry => entry.Key.ToString().IndexOf('/', prefix.Length) < 0);
+
+    private static byte[] Serialize(XElement element)
+    {
+        // Unlike XElement.ToString, this writer keeps carriage returns in text, such as the reason for a revocation.
+        StringBuilder xml = new();
+        using (XmlWriter writer = XmlWriter.Create(xml, new XmlWriterSettings { OmitXmlDeclaration = true, NewLineHandling = NewLineHandling.Entitize }))
+        {
+            element.WriteTo(writer);
+        }
+
+        return Encoding.UTF8.GetBytes(xml.ToString());
+    }
 
     /// <summary>A damaged element is not skipped, because it may be a revocation.</summary>
     private static XElement Parse(StoreEntry entry)

@@ -128,6 +128,19 @@ public sealed class HybridCacheTests(SingleNode node) : IClassFixture<SingleNode
     }
 
     [Fact]
+    public async Task Key_WithAnUnpairedSurrogate_IsNotServedFromAStaleCopy()
+    {
+        string key = "😀"[..1];
+        (HybridCache writer, HybridCache reader) = (Start(), Start());
+        await AwaitWatchesAsync(writer, reader);
+        await reader.SetAsync(key, "old");
+
+        await writer.RemoveAsync(key);
+
+        Assert.Null(await ReadAsync(reader, key));
+    }
+
+    [Fact]
     public async Task Key_StoredUnderItsHash_KeepsNoCopy()
     {
         string key = new('x', 3000);
@@ -139,6 +152,17 @@ public sealed class HybridCacheTests(SingleNode node) : IClassFixture<SingleNode
         await writer.SetAsync(key, "new");
 
         Assert.Equal("new", await ReadAsync(reader, key));
+    }
+
+    [Fact]
+    public async Task Values_EmptyOrUnderSimilarKeys_AreReadBackByAnotherInstance()
+    {
+        (string Key, string Value)[] written = [("k", ""), ("K", " "), ("k/", "a\r\nb\0"), ("k/../ü😀", "ü😀"), ("s/e/k", new('x', 900_000))];
+        (HybridCache writer, HybridCache reader) = (Start(), Start());
+
+        await Task.WhenAll(written.Select(entry => writer.SetAsync(entry.Key, entry.Value, tags: ["ü", "a/b"]).AsTask()));
+
+        Assert.Equal(written.Select(entry => entry.Value), await Task.WhenAll(written.Select(entry => ReadAsync(reader, entry.Key))));
     }
 
     [Fact]

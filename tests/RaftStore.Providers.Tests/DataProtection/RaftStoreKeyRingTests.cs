@@ -56,6 +56,20 @@ public sealed class RaftStoreKeyRingTests(SingleNode node) : KeyRingContract
         Assert.Contains(Ring + "revocation-1", Assert.Throws<InvalidOperationException>(repository.GetAllElements).Message);
     }
 
+    [Theory]
+    [InlineData("leaked\r\non Monday\r")]
+    [InlineData(" \t\n ")]
+    [InlineData("ü😀 ]]> &amp; \u0085\u2028")]
+    public async Task Elements_WithAnyWhitespace_AreReadBackExactly(string text)
+    {
+        using IHost host = await StartAsync(Ring, generatesKeys: false);
+
+        RepositoryOf(host).StoreElement(new XElement("reason", new XAttribute("text", text), text), "\uD800/ü");
+
+        XElement read = Assert.Single(RepositoryOf(host).GetAllElements());
+        Assert.Equal((text, text), (read.Value, read.Attribute("text")!.Value));
+    }
+
     [Fact]
     public async Task DeleteElements_OneIsGoneAndOneWasChanged_StopsAtTheChangedOne()
     {
