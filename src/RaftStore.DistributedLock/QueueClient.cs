@@ -4,7 +4,7 @@ using RaftStore.Client;
 
 namespace RaftStore.DistributedLock;
 
-/// <summary>Joins the queues of semaphores and reader-writer locks (ADR 46). Thread-safe.</summary>
+/// <summary>Joins the queues of semaphores and reader-writer locks (ADR 47). Thread-safe.</summary>
 /// <remarks>A caller first takes a claim: a lock with a unique name. The claim gives the caller a lease that the client renews, and a fence. The caller's key
 /// in the queue has that lease, so releasing the claim also leaves the queue.</remarks>
 /// <param name="scheduler">Resumes the waiters. The simulator passes its own.</param>

@@ -4,7 +4,7 @@ using RaftStore.Client;
 namespace RaftStore.DistributedLock;
 
 /// <summary>How one kind of caller uses a queue. A caller is admitted once fewer than <paramref name="Limit"/> conflicting keys are ahead of its own key.
-/// Keys only ever leave from ahead of an admitted caller, so even an outdated view of the queue never admits too many (ADR 46).</summary>
+/// Keys only ever leave from ahead of an admitted caller, so even an outdated view of the queue never admits too many (ADR 47).</summary>
 /// <param name="Queue">The prefix of all keys of the semaphore or lock.</param>
 /// <param name="KeyPrefix">The prefix of this kind's keys.</param>
 /// <param name="Conflicts">The keys that this kind waits for.</param>

@@ -144,8 +144,10 @@ internal sealed class QueueWatcher(IRaftStoreClient client, TimeProvider clock, 
         {
             if (_position is { } position)
             {
-                foreach (KeyChange change in view.Changes)
+                // This runs for every waiter and revision, so it avoids allocating an enumerator.
+                for (int i = 0; i < view.Changes.Count; i++)
                 {
+                    KeyChange change = view.Changes[i];
                     StoreEntry? current = change.Kind == KeyChangeKind.Put ? change.Entry : null;
                     if (current is null && change.Entry.Key == key)
                     {

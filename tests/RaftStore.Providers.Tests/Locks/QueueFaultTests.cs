@@ -54,6 +54,26 @@ public sealed class QueueFaultTests
         await Eventually.HoldsAsync("no key is left", async () => await first.CountAsync(KeyRange.Prefix(Prefix)) == 0);
     }
 
+    [Fact]
+    public async Task Semaphore_AfterARestore_TellsItsHolderAndAdmitsItsWaiter()
+    {
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, UseTls = true, UseAuthentication = true });
+        RaftStoreClient client = cluster.CreateClient();
+        IDistributedSemaphore pool = new RaftStoreDistributedLockProvider(client, new() { Ttl = Eventually.Deadline * 2 }).CreateSemaphore("pool", 1);
+        RaftStoreTestSnapshot empty = await cluster.SaveSnapshotAsync();
+        await using IDistributedSynchronizationHandle held = await pool.AcquireAsync();
+        Task<IDistributedSynchronizationHandle> waiter = pool.AcquireAsync(Eventually.Deadline).AsTask();
+        await Eventually.HoldsAsync("the waiter is queued", async () => await client.CountAsync(KeyRange.Prefix("semaphores/")) == 2);
+
+        await cluster.RestoreAsync(empty);
+
+        await using IDistributedSynchronizationHandle next = await waiter;
+        Assert.True(held.HandleLostToken.IsCancellationRequested);
+        Assert.True(next.GetFencingToken() > held.GetFencingToken());
+        await client.Txn().Fenced(next.GetFence()).Put("state", "1").CommitAsync();
+        await Assert.ThrowsAsync<RaftStoreException>(() => client.Txn().Fenced(held.GetFence()).Put("state", "2").CommitAsync());
+    }
+
     private static RaftStoreDistributedLockProvider Provider(IRaftStoreClient client) => new(client, new() { KeyPrefix = Prefix, Ttl = Ttl });
 
     private static async Task RepeatAsync(Func<Task> step, CancellationToken stop)
