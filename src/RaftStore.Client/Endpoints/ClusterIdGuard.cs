@@ -4,7 +4,7 @@ namespace RaftStore.Client;
 /// cluster's id. If no id is configured, the client first asks every endpoint for its cluster id, because the endpoints may belong to different
 /// clusters.</summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transport, EndpointSet endpoints, AttemptTimeoutMonitor monitor)
+internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transport, EndpointSet endpoints, AttemptTimeoutMonitor monitor, RestoreFollower restores)
 {
     /// <summary>How long to wait for the other endpoints once one has responded. This timeout keeps a hung node from delaying the first request for
     /// long.</summary>
@@ -12,7 +12,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
 
     private readonly object _gate = new();
     private readonly NodeEndpoint[] _seeds = endpoints.All;
-    private volatile bool _isVerified = context.Options.ClusterId is not null || endpoints.All.Length == 1;
+    private volatile bool _isVerified = context.Cluster.Id is not null || endpoints.All.Length == 1;
     private Task<ClusterIdVerdict>? _comparison;
 
     /// <summary>The timeout of each step of a comparison. It doubles whenever it expires, so that slow nodes are checked in the end.</summary>
@@ -58,7 +58,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
                 }
 
                 isAmbiguous = true;
-                await Task.Delay(context.Options.RetryDelay, context.Options.TimeProvider, cancellationToken).ConfigureAwait(false);
+                await ClientRuntime.Delay(context.Options.RetryDelay, context.Options.TimeProvider, cancellationToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (isAmbiguous && context.Now >= call.Deadline)
@@ -72,7 +72,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
     private async Task<ClusterIdVerdict> CompareAsync(string? authorization)
     {
         using CancellationTokenSource limit = new(_timeout + TimeoutAfterFirst, context.Options.TimeProvider);
-        (Uri Endpoint, string? Id)[] asked = await Task.WhenAll(_seeds.Select(async node =>
+        (Uri Endpoint, string? Id, ApiResponse? Response)[] asked = await Task.WhenAll(_seeds.Select(async node =>
         {
             AttemptResult result = await RequestAsync(node, "/v1/status", authorization, limit.Token).ConfigureAwait(false);
             if (result.Response is { IsFromFailedProxy: false } response)
@@ -90,7 +90,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
                 limit.CancelAfter(TimeoutAfterFirst);
             }
 
-            return (node.Address, id);
+            return (node.Address, id, result.Response);
         })).ConfigureAwait(false);
 
         ILookup<string, Uri> clusters = asked.Where(one => one.Id is not null).ToLookup(one => one.Id!, one => one.Endpoint);
@@ -99,7 +99,12 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
             return WithoutResponse(limit);
         }
 
-        string id = transport.ClusterId ?? clusters.First().Key;
+        if (clusters.Count > 1 && TryFollowRestore(asked.Where(one => one.Id is not null).Select(one => one.Response!)))
+        {
+            return ClusterIdVerdict.All;
+        }
+
+        string id = context.Cluster.Id ?? clusters.First().Key;
         if (clusters.Count > 1 || !clusters.Contains(id))
         {
             string memberships = string.Join("; ",
@@ -113,11 +118,28 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
             ? await CheckSilentEndpointsAsync(silent, [.. clusters[id]], id, authorization).ConfigureAwait(false) : ClusterIdVerdict.All;
         if (allowed == ClusterIdVerdict.All)
         {
-            transport.Learn(id);
+            context.Cluster.Learn(id);
             _isVerified = true;
         }
 
         return allowed;
+    }
+
+    /// <summary>Handles a start among a restored cluster and leaderless survivors of its source. The client adopts the source, and then follows the restore as
+    /// a running client would.</summary>
+    private bool TryFollowRestore(IEnumerable<ApiResponse> responses)
+    {
+        ApiResponse[] oldestFirst = [.. responses.OrderBy(ClusterIdentity.RevisionOf)];
+        string? source = oldestFirst[0].ClusterId;
+        if (!context.Cluster.MayFollow || !oldestFirst.All(
+            response => response.ClusterId == source ? !response.HasLeader : ClusterIdentity.AreRelated(response.ClusterId, source)))
+        {
+            return false;
+        }
+
+        context.Cluster.Learn(source);
+        Array.ForEach(oldestFirst, restores.Observe);
+        return _isVerified = true;
     }
 
     /// <summary>Throws if the nodes that responded probably belong to the wrong cluster. The responding cluster is assumed to be the wrong one if at least half

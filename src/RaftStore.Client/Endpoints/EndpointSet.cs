@@ -37,6 +37,15 @@ internal sealed class EndpointSet(ClientContext context)
 
     public bool HasHealthyNode { get; private set; } = true;
 
+    /// <summary>How each node has failed, if no node is reachable and a certificate is among the causes; otherwise null.</summary>
+    public string? CertificateProblem => HasHealthyNode || !All.Any(node => node.IsVerified && AttemptResult.IsAboutCertificate(node.Failure)) ? null
+        : string.Join("; ", All.Where(node => node.IsVerified).GroupBy(node => node.Failure, node => node.Address.Authority)
+            .Select(group => $"{string.Join(", ", group)} {group.Key}"));
+
+    /// <summary>Why calls fail although the nodes may be up: a certificate, or a starved thread pool. Null if no such cause is known.</summary>
+    public string? OutageCause => CertificateProblem ?? (context.Pool is { IsStarved: true } ? ThreadPoolMonitor.Starvation : null)
+        ?? (HasLeader ? null : Array.Find(All, node => node.OtherCluster is not null)?.OtherCluster);
+
     /// <summary>Chooses the node to try first. A read of keys prefers a nearby node. Other requests that need a leader go to the leader. If no leader is known,
     /// such requests go to the node that last served a request. Stale reads rotate among the nodes.</summary>
     public NodeEndpoint First(ApiRequest request)
@@ -99,7 +108,7 @@ internal sealed class EndpointSet(ClientContext context)
 
             wasDown = node is { IsReachable: false, IsVerified: true };
             isChange = node.HasResponded && (report.Leader, report.Term) != (node.Report.Leader, node.Report.Term);
-            (node.Report, node.IsVerified, node.IsReachable, node.HasResponded) = (report, true, true, true);
+            (node.Report, node.IsVerified, node.IsReachable, node.HasResponded, node.Failure) = (report, true, true, true, null);
             Reassess();
         }
 
@@ -125,20 +134,28 @@ internal sealed class EndpointSet(ClientContext context)
     /// <param name="reason">How the node failed, as a phrase that follows the node's address in the log message.</param>
     public void Failed(NodeEndpoint node, string reason)
     {
+        bool wasReachable, isNewCause;
         lock (_gate)
         {
-            if (!node.IsReachable)
+            // A node that was down may come back and then fail the TLS handshake, which needs another remedy.
+            (wasReachable, isNewCause) = (node.IsReachable, node.IsVerified && reason != node.Failure && AttemptResult.IsAboutCertificate(reason));
+            (node.IsReachable, node.Failure) = (false, reason);
+            if (wasReachable)
             {
-                return;
+                Reassess();
             }
-
-            node.IsReachable = false;
-            Reassess();
         }
 
-        ClientLog.NodeDown(context.Log, node.Origin, reason);
-        RaftStoreTelemetry.BreakerTrips.Add(1, new("server.address", node.Address.Host), new("server.port", node.Address.Port));
-        Disturbed?.Invoke();
+        if (isNewCause || (wasReachable && (reason == AttemptResult.Refused || !context.WarnIfStarved())))
+        {
+            ClientLog.NodeDown(context.Log, node.Origin, reason);
+        }
+
+        if (wasReachable)
+        {
+            RaftStoreTelemetry.BreakerTrips.Add(1, new("server.address", node.Address.Host), new("server.port", node.Address.Port));
+            Disturbed?.Invoke();
+        }
     }
 
     /// <summary>Replaces the advertised addresses. The endpoints that the user configured are never removed.</summary>
@@ -194,13 +211,11 @@ internal sealed class EndpointSet(ClientContext context)
         {
             RaftStoreStateChangedEventArgs change = new(State, state);
             State = state;
-            _events = _events.ContinueWith(
-                _ =>
-                {
-                    ClientLog.StateChanged(context.Log, state == RaftStoreConnectionState.Connected ? LogLevel.Information : LogLevel.Warning, state);
-                    StateChanged?.Invoke(change);
-                },
-                TaskScheduler.Default);
+            _events = ClientRuntime.After(_events, _ =>
+            {
+                ClientLog.StateChanged(context.Log, state == RaftStoreConnectionState.Connected ? LogLevel.Information : LogLevel.Warning, state);
+                StateChanged?.Invoke(change);
+            });
         }
     }
 }

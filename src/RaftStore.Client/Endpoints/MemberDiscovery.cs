@@ -42,7 +42,7 @@ internal sealed class MemberDiscovery : IDisposable
             }
         }
 
-        return _first.Task;
+        return _first.Task.OnPool();
     }
 
     /// <summary>Schedules an early refresh of the member list, because the members may have changed.</summary>
@@ -68,7 +68,7 @@ internal sealed class MemberDiscovery : IDisposable
         TimeSpan next = _delay;
         try
         {
-            ApiRequest request = ApiRequest.Get("/v1/cluster", "discover") with { IsBackground = true };
+            ApiRequest request = ApiRequest.Get("/v1/cluster", "discover") with { Lane = CallLane.Housekeeping, IsBackground = true };
             ClusterStatus cluster = (await _runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false)).Read(ApiJson.Default.ClusterStatus);
 
             // Credentials must never move from https to http.

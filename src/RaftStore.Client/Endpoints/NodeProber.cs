@@ -28,6 +28,15 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
     private TimeSpan _stalledSince;
     private bool _wasStalled;
 
+    /// <summary>Raised for each response to a probe, also from a node of another cluster.</summary>
+    public event Action<ApiResponse>? Responded;
+
+    public static ClientCall CreateProbe(NodeEndpoint node, TimeSpan now)
+    {
+        ApiRequest request = ApiRequest.Get("/livez") with { OnlyEndpoint = node.Address, Lane = CallLane.Heartbeats, IsBackground = true, IsCleanup = true };
+        return new ClientCall(request, now + ProbeTimeout, CancellationToken.None);
+    }
+
     /// <summary>Marks unresponsive nodes as failed, and starts the probes that are due.</summary>
     /// <param name="isStalled">True if a request is stalled or a failure has just occurred.</param>
     /// <param name="streaming">The nodes that are streaming a response to this client. Probes are needed because an idle stream looks the same as a failed
@@ -75,12 +84,11 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
 
     private async Task ProbeAsync(NodeEndpoint node)
     {
-        ApiRequest request = new() { Method = HttpMethod.Get, Target = "/livez", OnlyEndpoint = node.Address, IsBackground = true, IsCleanup = true };
-        ClientCall call = new(request, node.ProbedAt + ProbeTimeout, CancellationToken.None);
+        ClientCall call = CreateProbe(node, node.ProbedAt);
         AttemptResult result = await transport.SendAsync(node, monitor.Begin(call, node: null, call.Deadline)).ConfigureAwait(false);
 
         // Any server could be listening at an advertised address, so check that the response comes from this cluster.
-        bool isOurs = result.Response is { } response && (response.ClusterId is { } id ? id == (transport.ClusterId ?? id) : node.IsVerified);
+        bool isOurs = result.Response is { } response && (response.ClusterId is { } id ? id == (context.Cluster.Id ?? id) : node.IsVerified);
         if (isOurs && !result.Response!.IsFromFailedProxy)
         {
             node.ProbeTook = ClientContext.Min(context.Now - node.ProbedAt, 2 * SilenceTime);
@@ -92,6 +100,12 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
             endpoints.Failed(node, result.Describe());
         }
 
+        if (result.Response is not null)
+        {
+            Responded?.Invoke(result.Response);
+        }
+
+        node.OtherCluster = result.Response is { Advice: { } advice } other ? $"{node.Address.Authority} is in cluster {other.ClusterId}. {advice}" : null;
         node.IsProbing = false;
     }
 }

@@ -12,6 +12,9 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
 
     private readonly string _target = RequestTarget.OfWatch(range, options).Add("progress", "3s").ToString();
 
+    /// <summary>The cluster in which the watch began.</summary>
+    private string? _cluster;
+
     /// <summary>Returns changes until the caller stops.</summary>
     /// <param name="present">The revision after which the watch begins; null if the options specify a start revision.</param>
     public async IAsyncEnumerable<WatchUpdate> RunAsync(Task<long>? present, [EnumeratorCancellation] CancellationToken caller)
@@ -57,10 +60,10 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
         Previous = StoreEntry.OrNull(change.Prev),
     };
 
-    private static RaftStoreException Missed(long resume)
+    private static RaftStoreException Missed(long resume, string cause = "their history was compacted")
     {
         string detail = string.Create(CultureInfo.InvariantCulture,
-            $"changes are missing, because their history was compacted. Read the present keys, then watch from revision {resume} or later");
+            $"changes are missing, because {cause}. Read the present keys, then watch from revision {resume} or later");
         return new(RaftStoreErrorCode.Compacted, WriteOutcome.NotApplied, detail) { Status = 410, Type = ErrorTypes.Compacted, Detail = detail };
     }
 
@@ -90,20 +93,29 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
         }
     }
 
+    /// <summary>Whether a watch waits for this error to end. Nodes that lost their data may form an empty cluster until a backup is restored.</summary>
+    private bool Outlasts(RaftStoreException error) => error.IsTransient || (error.Code == RaftStoreErrorCode.WrongCluster && context.Cluster.MayFollow);
+
     /// <summary>Opens the stream. If the watch has already begun, retries transient errors for up to <see cref="WatchOptions.MaxOutage"/>.</summary>
     private async Task<ApiResponse> OpenAsync(long from, bool hasBegun, NodeEndpoint? broken, CancellationToken caller)
     {
         string target = string.Create(CultureInfo.InvariantCulture, $"{_target}&from_revision={from}");
-        ApiRequest request = ApiRequest.Read(target, "watch") with { Stream = StreamKind.Watch, IsMultiplexed = true, Avoids = broken };
+        ApiRequest request = ApiRequest.Read(target, "watch") with { Stream = StreamKind.Watch, Lane = CallLane.Watches, Avoids = broken };
         for (TimeSpan since = context.Now; ; await runner.PauseAsync(caller).ConfigureAwait(false))
         {
             TimeSpan left = ClientContext.Max((options.MaxOutage ?? TimeSpan.MaxValue) - (context.Now - since), AttemptTimeoutMonitor.StallTime);
             try
             {
                 ApiResponse head = await runner.RunAsync(request, left, caller).ConfigureAwait(false);
+                if (head.ClusterId is { } id && id != (_cluster ??= id))
+                {
+                    await (head.Stream?.DisposeAsync() ?? default).ConfigureAwait(false);
+                    throw Missed(ClusterIdentity.RevisionOf(head) + 1, "the cluster was restored from a backup");
+                }
+
                 return head.Stream is null ? throw head.ToException() : head;
             }
-            catch (RaftStoreException e) when (hasBegun && e.IsTransient && !(context.Now - since >= options.MaxOutage))
+            catch (RaftStoreException e) when (hasBegun && Outlasts(e) && !(context.Now - since >= options.MaxOutage))
             {
                 ClientLog.WatchInterrupted(context.Log, (context.Now - since).TotalSeconds, e.Message);
             }

@@ -19,8 +19,8 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     public const string BumpHelp = "Raise the revision by exactly N. Default: above every revision of the old cluster and of earlier restores, "
         + "which needs a correct clock.";
 
-    /// <summary>The only member's id. Member ids start again at 1, because the restored cluster has a new cluster id.</summary>
-    private static readonly NodeId OnlyMember = new(1);
+    /// <summary>The bits that a restored cluster's id takes from its source's id. Clients recognize a restore of their cluster by them (ADR 46).</summary>
+    private const ulong InheritedBits = 0xFFFF_FFFF_0000_0000;
 
     /// <summary>The command line that starts the member; see <see cref="PeerFlags"/>.</summary>
     /// <param name="path">The member's data directory.</param>
@@ -38,17 +38,26 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
                 + "If the cluster uses certificates between its nodes, give the --peer-tls flags in place of --insecure.";
     }
 
-    /// <summary>Plans a new cluster with a random id.</summary>
+    /// <summary>Plans a new cluster whose id has the first half of its source's id, and a random second half.</summary>
+    /// <param name="source">The old cluster; <see cref="ClusterId.None"/> for etcd, which makes the whole id random.</param>
     /// <param name="last">The old cluster's last known index and revision.</param>
     /// <param name="unixTimeMs">The wall clock.</param>
     /// <param name="bump">How far to raise the index and the revision, at least 0; null to let <see cref="RevisionBump"/> choose.</param>
     /// <returns>The plan, or null if the new cluster's first revision would be too high.</returns>
-    public static RestoredCluster? Create(string name, string peerAddress, (long Index, long Revision) last, long unixTimeMs, long? bump = null)
+    public static RestoredCluster? Create(ClusterId source, string name, string peerAddress, (long Index, long Revision) last, long unixTimeMs, long? bump = null)
     {
         Span<byte> bytes = stackalloc byte[sizeof(ulong)];
-        RandomNumberGenerator.Fill(bytes);
+        ulong inherited = source == ClusterId.None ? 0 : InheritedBits;
+        ClusterId cluster;
+        do
+        {
+            RandomNumberGenerator.Fill(bytes);
+            cluster = new ClusterId((source.Value & inherited) | (BitConverter.ToUInt64(bytes) & ~inherited));
+        }
+        while (cluster == source || cluster == ClusterId.None);
+
         return RevisionBump.Above(last.Index, unixTimeMs, bump) is { } index && RevisionBump.Above(last.Revision, unixTimeMs, bump) is { } revision
-            ? new RestoredCluster(new ClusterId(Math.Max(1, BitConverter.ToUInt64(bytes))), name, peerAddress, index, revision)
+            ? new RestoredCluster(cluster, name, peerAddress, index, revision)
             : null;
     }
 
@@ -57,9 +66,10 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     /// <param name="path">An empty directory, or a path that does not exist.</param>
     /// <param name="store">The state. This method raises the store's revision, so do not use the store afterwards.</param>
     /// <param name="term">The term of the last entry applied to the store.</param>
+    /// <param name="founders">All members, if each of them gets a directory with the same state; null for this member alone.</param>
     /// <exception cref="DataDirectoryException">The directory is not empty.</exception>
     /// <exception cref="StorageIoException">The disk is full or failed. The partly written data directory is unusable and must be removed.</exception>
-    public void Write(IFileSystem files, string path, KvStore store, long term)
+    public void Write(IFileSystem files, string path, KvStore store, long term, IEnumerable<(string Name, string PeerAddress)>? founders = null)
     {
         using DataDirectory directory = DataDirectory.Open(files, path);
         if (directory.Identity is { } owner)
@@ -70,8 +80,7 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
         store.Fork(Index, Revision);
         using KvReader reader = store.Current.OpenReader(ReaderKind.Node);
         KvView view = reader.View;
-        Configuration members = InitialCluster.Create([(Name, PeerAddress)]);
-        Invariant.Check(members.IsVoter(OnlyMember), $"the only member of a new cluster got an id other than {OnlyMember}");
+        Configuration members = InitialCluster.Create([.. founders ?? [(Name, PeerAddress)]]);
         SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, Cluster);
         SnapshotMetadata metadata = new(new EntryId(view.AppliedIndex, Math.Max(1, term)), view.ClusterTimeMs, members, LengthBytes: 0);
         using (SnapshotFileWriter writer = snapshots.Create(metadata))
@@ -80,6 +89,6 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
             writer.Commit();
         }
 
-        directory.WriteIdentity(new NodeIdentity(Cluster, OnlyMember, Name, BootstrapPhase.Formed, members));
+        directory.WriteIdentity(new NodeIdentity(Cluster, members.Members.Single(member => member.Name == Name).Id, Name, BootstrapPhase.Formed, members));
     }
 }

@@ -80,7 +80,7 @@ internal static class SnapshotFiles
     {
         KvView restored = store.Current;
         long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-        RestoredCluster plan = RestoredCluster.Create(target.Name, target.Peer, (last.Index, lastRevision), nowMs, target.Bump)
+        RestoredCluster plan = RestoredCluster.Create(from, target.Name, target.Peer, (last.Index, lastRevision), nowMs, target.Bump)
             ?? throw new UsageException($"{RevisionBump.TooHigh} Give a smaller --bump-revision");
         try
         {

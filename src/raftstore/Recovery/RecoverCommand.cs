@@ -110,7 +110,8 @@ internal static class RecoverCommand
         // Count one revision for each unapplied log entry. Recovery discards the unapplied entries, but the old cluster may have applied them.
         KvView view = state.Store.Current;
         (long, long) last = (state.Last.Index, view.Revision + state.Last.Index - view.AppliedIndex);
-        RestoredCluster plan = RestoredCluster.Create(state.Identity.Name, peer, last, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(), bump)
+        long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+        RestoredCluster plan = RestoredCluster.Create(state.Identity.Cluster, state.Identity.Name, peer, last, nowMs, bump)
             ?? throw new SettingsException($"{Name}: {RevisionBump.TooHigh} Give a smaller --bump-revision.");
         RecoveryReport.Write(output, path, state, plan);
         if (isDryRun)

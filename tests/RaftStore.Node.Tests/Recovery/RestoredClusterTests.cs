@@ -77,14 +77,25 @@ public sealed class RestoredClusterTests
     public void RestoredCluster_DirectoryOfANode_IsRefused()
     {
         MemoryFileSystem disk = new();
-        RestoredCluster plan = RestoredCluster.Create("r1", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!;
+        RestoredCluster plan = RestoredCluster.Create(ClusterId.None, "r1", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!;
         plan.Write(disk, Path, Store(3), term: 1);
 
         DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(
-            () => RestoredCluster.Create("r2", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!.Write(disk, Path, Store(3), term: 1));
+            () => RestoredCluster.Create(ClusterId.None, "r2", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!.Write(disk, Path, Store(3), term: 1));
 
         Assert.Contains("r1", refusal.Message, StringComparison.Ordinal);
         Assert.NotEqual(ClusterId.None, plan.Cluster);
+    }
+
+    [Fact]
+    public void Create_TwiceFromOneSource_GivesNewIdsWithTheSourcesFirstHalf()
+    {
+        ClusterId source = new(0x99AE_2A20_9134_E3C9);
+
+        ClusterId[] ids = [source, .. Enumerable.Range(0, 2).Select(_ => RestoredCluster.Create(source, "r1", "127.0.0.1:7500", (3, 4), 0)!.Cluster)];
+
+        Assert.Distinct(ids);
+        Assert.All(ids, id => Assert.StartsWith("99ae2a20", id.ToString(), StringComparison.Ordinal));
     }
 
     private static KvStore Store(int writes)
