@@ -97,6 +97,9 @@ public sealed class RaftStoreServer : IAsyncDisposable
         {
             // The services resume on their caller's synchronization context, so keep the application's away from them.
             await Task.Run(() => _node.WaitUntilReadyAsync(end.Token), end.Token).ConfigureAwait(false);
+
+            // Leave the thread that completes the node's reads. If the application blocked it, the node might never begin to serve HTTP/2.
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Runtime.CompilerServices;
 using RaftStore.Client;
+using RaftStore.Contracts;
 using RaftStore.Testing.Network;
 
 namespace RaftStore.Testing;
@@ -11,6 +12,9 @@ namespace RaftStore.Testing;
 [SuppressMessage("Usage", "CA2213", Justification = "Calls may race with disposal, and neither object holds a handle.")]
 public sealed class RaftStoreTestCluster : IAsyncDisposable
 {
+    private const string Root = "root";
+    private const string RootPassword = "root-password";
+
     /// <summary>The timeout for every wait, such as for a leader. A working cluster needs only seconds, even on a busy machine.</summary>
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(1);
 
@@ -23,16 +27,29 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
     private readonly List<ReservedPort> _ports = [];
     private readonly List<RaftStoreClient> _clients = []; // under _gate
     private readonly List<RaftStoreTestNode[]> _partitions = []; // under _gate
+    private readonly bool _hasUsers;
+    private readonly bool _requiresCertificates;
 
-    private RaftStoreTestCluster()
+    private RaftStoreTestCluster(RaftStoreTestClusterOptions options)
     {
+        (_hasUsers, _requiresCertificates) = (options.UseAuthentication, options.RequireClientCertificates);
+        Certificates = options.UseTls || _requiresCertificates ? new RaftStoreTestCertificates() : null;
     }
 
     /// <summary>All nodes, also those that are down.</summary>
     public IReadOnlyList<RaftStoreTestNode> Nodes { get; private set; } = [];
 
-    /// <summary>The connection string, with the endpoints of all nodes. It never changes.</summary>
-    public string ConnectionString => string.Join(',', Nodes.Select(node => node.Endpoint.GetLeftPart(UriPartial.Authority)));
+    /// <summary>The connection string, with the endpoints of all nodes, the TLS files, and the password of <c>root</c> if authentication is on. It never
+    /// changes.</summary>
+    public string ConnectionString => AnonymousConnectionString + (_hasUsers ? $";User={Root};Password={RootPassword}" : "");
+
+    /// <summary>Like <see cref="ConnectionString"/>, but without a user. Append your own credentials, such as <c>;Token=...</c>.</summary>
+    public string AnonymousConnectionString => string.Join(',', Nodes.Select(node => node.Endpoint.GetLeftPart(UriPartial.Authority)))
+        + (Certificates is null ? "" : $";CaFile=\"{Certificates.CaFile}\"")
+        + (_requiresCertificates ? $";CertificateFile=\"{Certificates!.ClientFile}\"" : "");
+
+    /// <summary>The cluster's CA; null without <see cref="RaftStoreTestClusterOptions.UseTls"/>.</summary>
+    public RaftStoreTestCertificates? Certificates { get; }
 
     /// <summary>Starts a cluster of 1, 3 or 5 nodes, and waits until every node is ready.</summary>
     /// <exception cref="ArgumentException">The number of nodes is invalid.</exception>
@@ -58,7 +75,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
             throw new ArgumentException($"Flags[\"{flag}\"] is set by the test cluster: leave it out.", nameof(options));
         }
 
-        RaftStoreTestCluster cluster = new();
+        RaftStoreTestCluster cluster = new(options);
         try
         {
             Dictionary<string, string> members = Enumerable.Range(1, options.NodeCount).ToDictionary(i => $"n{i}", _ => cluster.ReservePort().ToString());
@@ -73,6 +90,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
                     await Task.Delay(PollInterval, deadline).ConfigureAwait(false);
                 }
             }, cancellationToken).ConfigureAwait(false);
+            await (options.UseAuthentication ? cluster.EnableAuthenticationAsync(cancellationToken) : Task.CompletedTask).ConfigureAwait(false);
             return cluster;
         }
         catch
@@ -83,17 +101,40 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
     }
 
     /// <summary>Creates a client for all nodes. Disposing of the cluster also disposes of the client.</summary>
+    /// <remarks>If authentication is on, the client is <c>root</c>, unless the callback sets credentials or a certificate.</remarks>
     /// <param name="configure">A callback that changes the client's options, such as <see cref="RaftStoreTestLink.Attach"/>.</param>
     public RaftStoreClient CreateClient(Action<RaftStoreClientOptions>? configure = null)
     {
-        RaftStoreClientOptions options = new() { Endpoints = [.. Nodes.Select(node => node.Endpoint)] };
+        RaftStoreClientOptions options = RaftStoreClientOptions.Parse(AnonymousConnectionString);
+        string? certificate = options.CertificateFile;
         configure?.Invoke(options);
+        if (_hasUsers && options is { User: null, Token: null, TokenFile: null, CredentialProvider: null } && options.CertificateFile == certificate)
+        {
+            (options.User, options.Password) = (Root, RootPassword);
+        }
+
         lock (_gate)
         {
             ThrowIfDisposed();
             _clients.Add(new RaftStoreClient(options));
             return _clients[^1];
         }
+    }
+
+    /// <summary>Creates a user, and a role of the same name that may read and write some prefixes. If the user exists, this changes its password.</summary>
+    /// <returns>The user's connection string.</returns>
+    public async Task<string> AddUserAsync(string name, string password, IEnumerable<string> prefixes, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(password);
+        RaftStoreClient root = CreateClient(options => options.Timeout = Deadline);
+        await using (root.ConfigureAwait(false))
+        {
+            RoleInfo role = new() { Name = name, Permissions = [.. prefixes.Select(prefix => new RolePermission(Prefix: prefix) { Access = "readwrite" })] };
+            await root.Auth.PutRoleAsync(role, cancellationToken).ConfigureAwait(false);
+            await root.Auth.PutUserAsync(name, password, [name], cancellationToken: cancellationToken).ConfigureAwait(false);
+        }
+
+        return $"{AnonymousConnectionString};User={name};Password=\"{password.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
     }
 
     /// <summary>The nodes of a zone. To simulate a zone outage, kill the zone's nodes or pass them to <see cref="Partition"/>.</summary>
@@ -147,6 +188,35 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>Takes a backup for <see cref="RestoreAsync"/>.</summary>
+    public async Task<RaftStoreTestSnapshot> SaveSnapshotAsync(CancellationToken cancellationToken = default)
+    {
+        using MemoryStream bytes = new();
+        RaftStoreClient root = CreateClient(options => options.Timeout = Deadline);
+        await using (root.ConfigureAwait(false))
+        {
+            await root.Maintenance.SnapshotAsync(bytes, cancellationToken: cancellationToken).ConfigureAwait(false);
+        }
+
+        return new RaftStoreTestSnapshot(bytes.ToArray());
+    }
+
+    /// <summary>Kills all nodes, restores a backup at the same addresses, and waits until every node is ready. As after any restore, the cluster has a new id
+    /// and a higher revision. Running clients follow it after about five seconds.</summary>
+    /// <exception cref="TimeoutException">The cluster was not ready within a minute.</exception>
+    public async Task RestoreAsync(RaftStoreTestSnapshot snapshot, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(snapshot);
+        await InTurnAsync(async () =>
+        {
+            ThrowIfDisposed();
+            await Task.WhenAll(Nodes.Select(node => node.EndAsync(isGraceful: false))).ConfigureAwait(false);
+            snapshot.RestoreTo(Nodes);
+            await Task.WhenAll(Nodes.Select(node => node.StartAsync(cancellationToken))).ConfigureAwait(false);
+        }).ConfigureAwait(false);
+        await Task.WhenAll(Nodes.Select(node => node.WaitUntilReadyAsync(cancellationToken))).ConfigureAwait(false);
+    }
+
     /// <summary>Disposes of the clients from <see cref="CreateClient"/>, ends all nodes and frees their ports. The data is lost.</summary>
     public async ValueTask DisposeAsync()
     {
@@ -160,6 +230,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         await Task.WhenAll(clients.Select(client => client.DisposeAsync().AsTask())).ConfigureAwait(false);
         await InTurnAsync(() => Task.WhenAll(Nodes.Select(node => node.EndAsync(isGraceful: false)))).ConfigureAwait(false);
         _ports.ForEach(port => port.Dispose());
+        Certificates?.Delete();
     }
 
     internal static async Task WithinDeadlineAsync(string failure, Func<CancellationToken, Task> wait, CancellationToken cancellationToken)
@@ -169,6 +240,9 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         try
         {
             await wait(deadline.Token).ConfigureAwait(false);
+
+            // The wait may end on a thread that a node needs, and the test may block.
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -205,6 +279,21 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
     }
 
     internal void ThrowIfDisposed() => ObjectDisposedException.ThrowIf(_disposed.IsCancellationRequested, this);
+
+    private async Task EnableAuthenticationAsync(CancellationToken cancellationToken)
+    {
+        RaftStoreClient anonymous = new($"{AnonymousConnectionString};Timeout=1m");
+        await using (anonymous.ConfigureAwait(false))
+        {
+            await anonymous.Auth.PutUserAsync(Root, RootPassword, [Root], cancellationToken: cancellationToken).ConfigureAwait(false);
+        }
+
+        RaftStoreClient root = new($"{ConnectionString};Timeout=1m");
+        await using (root.ConfigureAwait(false))
+        {
+            await root.Auth.SwitchAsync(isOn: true, cancellationToken).ConfigureAwait(false);
+        }
+    }
 
     private IPEndPoint ReservePort()
     {

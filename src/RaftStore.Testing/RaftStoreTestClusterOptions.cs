@@ -13,6 +13,15 @@ public sealed class RaftStoreTestClusterOptions
     /// default.</summary>
     public IList<string> Zones { get; } = [];
 
+    /// <summary>Whether clients connect with TLS. The cluster creates its own CA; see <see cref="RaftStoreTestCluster.Certificates"/>.</summary>
+    public bool UseTls { get; set; }
+
+    /// <summary>Whether the nodes refuse clients without a certificate. This implies <see cref="UseTls"/>.</summary>
+    public bool RequireClientCertificates { get; set; }
+
+    /// <summary>Whether authentication is on. The cluster then has the user <c>root</c>; see also <see cref="RaftStoreTestCluster.AddUserAsync"/>.</summary>
+    public bool UseAuthentication { get; set; }
+
     /// <summary>The <c>raftstore</c> flags that every node gets. Each key is a flag's name without the leading dashes, as in <c>["request-timeout"] = "2s"</c>.
     /// By default, an election starts after 0.5 to 1 s without a leader, and each node may use 256 MiB. Names and addresses are assigned by the
     /// cluster.</summary>

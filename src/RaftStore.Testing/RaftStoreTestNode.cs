@@ -25,7 +25,14 @@ public sealed class RaftStoreTestNode
         RaftStoreTestCluster cluster, string name, string? zone, IPEndPoint clientAddress, IReadOnlyDictionary<string, string> members,
         RaftStoreTestClusterOptions options)
     {
-        string scheme = options.Flags.ContainsKey("tls-cert") ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
+        Dictionary<string, string> flags = new(options.Flags);
+        if (cluster.Certificates is { } files)
+        {
+            (flags["tls-cert"], flags["tls-key"], flags["tls-client-ca"]) = (files.NodeFile, files.NodeFile, files.CaFile);
+            flags["tls-client-auth"] = options.RequireClientCertificates ? "required" : "optional";
+        }
+
+        string scheme = flags.ContainsKey("tls-cert") ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
         (_cluster, _clientAddress, Name, Endpoint) = (cluster, clientAddress, name, new Uri($"{scheme}://{clientAddress}"));
         _options = new RaftStoreServerOptions
         {
@@ -36,7 +43,7 @@ public sealed class RaftStoreTestNode
             ListenUrl = $"{scheme}://127.0.0.1:0",
             InitialCluster = members,
             LoggerFactory = options.LoggerFactory,
-            Flags = new Dictionary<string, string>(options.Flags) { ["advertise"] = $"{scheme}://{clientAddress}", ["enable-fault-injection"] = "true" },
+            Flags = new Dictionary<string, string>(flags) { ["advertise"] = $"{scheme}://{clientAddress}", ["enable-fault-injection"] = "true" },
         };
     }
 
@@ -54,6 +61,8 @@ public sealed class RaftStoreTestNode
 
     /// <summary>True once this node has applied the zone of every member.</summary>
     internal bool KnowsAllZones => _instance?.Host.Replica?.Status.AppliedConfiguration.Members.All(member => member.Zone.Length > 0) == true;
+
+    internal string PeerAddress => _options.InitialCluster![Name];
 
     internal bool IsFrozen => _trafficGate.IsClosed;
 
@@ -141,6 +150,15 @@ public sealed class RaftStoreTestNode
         await instance.Server.DisposeAsync().ConfigureAwait(false);
         instance.Relay.Dispose();
         Resume();
+    }
+
+    /// <summary>Empties the data directory of this stopped node.</summary>
+    internal (IFileSystem Files, string Directory) EraseData()
+    {
+        var files = (MemoryFileSystem)_options.FileSystem!;
+        files.Paths.ToList().ForEach(files.Delete);
+        files.ListDirectories(_options.DataDirectory).ToList().ForEach(name => files.DeleteDirectory($"{_options.DataDirectory}/{name}"));
+        return (files, _options.DataDirectory);
     }
 
     /// <summary>Drops all messages to and from these nodes, and no others.</summary>

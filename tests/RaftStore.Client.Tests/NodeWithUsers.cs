@@ -4,7 +4,7 @@ using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Client.Tests;
 
-/// <summary>One server process with authentication on, which the tests of a class share.
+/// <summary>One server process with TLS and authentication, which the tests of a class share.
 /// The role <c>app</c> may read and write the prefix <c>app/</c>.</summary>
 public sealed class NodeWithUsers : IAsyncLifetime
 {
@@ -12,24 +12,24 @@ public sealed class NodeWithUsers : IAsyncLifetime
 
     public RaftStoreClient Root { get; private set; } = null!;
 
+    /// <summary>The connection string of the user root.</summary>
+    public string ConnectionString => $"{_cluster.Nodes[0].ClientAddress};{_cluster.RootLogin}";
+
     /// <summary>A token with the role <c>app</c>.</summary>
     public string AppToken { get; private set; } = null!;
 
     public RaftStoreClient Connect(Action<RaftStoreClientOptions>? configure = null) => Clients.Default([new(_cluster.Nodes[0].ClientAddress)], options =>
     {
-        options.ClusterId = null;
+        (options.ClusterId, options.CaFile) = (null, _cluster.Certificate!.Path);
         configure?.Invoke(options);
     });
 
     public async ValueTask InitializeAsync()
     {
-        _cluster = await TestCluster.StartAsync(1);
-        await using RaftStoreClient setup = Connect();
-        await setup.Auth.PutUserAsync("root", "secret", ["root"]);
-        await setup.Auth.PutRoleAsync(new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: "app/") { Access = "readwrite" }] });
-        AppToken = (await setup.Auth.MakeTokenAsync("app", ["app"])).Token!;
-        await setup.Auth.SwitchAsync(isOn: true);
+        _cluster = await TestCluster.StartSecuredAsync(1);
         Root = Connect(options => (options.User, options.Password) = ("root", "secret"));
+        await Root.Auth.PutRoleAsync(new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: "app/") { Access = "readwrite" }] });
+        AppToken = (await Root.Auth.MakeTokenAsync("app", ["app"])).Token!;
     }
 
     public async ValueTask DisposeAsync()

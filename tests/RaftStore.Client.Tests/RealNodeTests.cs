@@ -183,13 +183,14 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
         public RaftStoreClient Connect(Action<RaftStoreClientOptions>? configure = null) => Clients.Default([new(_cluster.Nodes[0].ClientAddress)], options =>
         {
             (options.ClusterId, options.DiscoverMembers) = (null, true);
+            options.ApplyConnectionString(_cluster.RootLogin);
             configure?.Invoke(options);
         });
 
         public async ValueTask InitializeAsync()
         {
             // With little memory, a connection may have only 448 watches.
-            _cluster = await TestCluster.StartAsync(1, "--max-memory", "256MiB");
+            _cluster = await TestCluster.StartSecuredAsync(1, "--max-memory", "256MiB");
             Client = Connect();
             await Client.PutAsync("session", "");
             await Client.DeleteAsync("session");

@@ -11,7 +11,7 @@ internal static partial class ConnectionString
     private static readonly string[] Names =
     [
         "Endpoints", "User", "Password", "Token", "Tls", "CaFile", "CertificateFile", "KeyFile", "ClusterId", "DiscoverMembers", "ExactlyOnce", "UseHttp2",
-        "Timeout", "AttemptTimeout", "ConnectTimeout", "Zone",
+        "Timeout", "AttemptTimeout", "ConnectTimeout", "Zone", "PasswordFile", "TokenFile",
     ];
 
     public static void Apply(string text, RaftStoreClientOptions options)
@@ -20,6 +20,8 @@ internal static partial class ConnectionString
         options.User = parts.GetValueOrDefault("User") ?? options.User;
         options.Password = parts.GetValueOrDefault("Password") ?? options.Password;
         options.Token = parts.GetValueOrDefault("Token") ?? options.Token;
+        options.PasswordFile = parts.GetValueOrDefault("PasswordFile") ?? options.PasswordFile;
+        options.TokenFile = parts.GetValueOrDefault("TokenFile") ?? options.TokenFile;
         options.CaFile = parts.GetValueOrDefault("CaFile") ?? options.CaFile;
         options.CertificateFile = parts.GetValueOrDefault("CertificateFile") ?? options.CertificateFile;
         options.KeyFile = parts.GetValueOrDefault("KeyFile") ?? options.KeyFile;

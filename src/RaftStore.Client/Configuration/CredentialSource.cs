@@ -1,35 +1,136 @@
 namespace RaftStore.Client;
 
-/// <summary>The client's credentials: fixed, or fetched from <see cref="RaftStoreClientOptions.CredentialProvider"/>.</summary>
+/// <summary>The client's credentials. When a node refuses them, they are read again from where they came: the credential provider, files or the
+/// configuration. Until then the old ones stay in use, so a new password may be distributed before the cluster knows it.</summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class CredentialSource(RaftStoreClientOptions options)
+internal sealed class CredentialSource(ClientContext context)
 {
     private readonly object _gate = new();
-    private Task<RaftStoreCredentials?>? _current = options.CredentialProvider is null ? Task.FromResult(options.FixedCredentials()) : null;
+    private readonly RaftStoreClientOptions _options = context.Options;
+    private volatile Task<RaftStoreCredentials?>? _current =
+        context.Options.CredentialProvider is null ? Task.FromResult(context.Options.ReadCredentials()) : null;
 
-    public bool CanRefresh => options.CredentialProvider is not null;
+    private volatile bool _wereAccepted;
+    private volatile bool _areRefused;
+    private TimeSpan _readAt = TimeSpan.MinValue;
+    private string? _loggedError;
+
+    /// <summary>True from a refusal of credentials that once worked and can be renewed, until a node accepts the credentials again.</summary>
+    public bool AwaitsRenewal => _areRefused;
+
+    /// <summary>The latest value of the Authorization header; null for none, or while the credential provider runs.</summary>
+    public string? Authorization => _current is { IsCompletedSuccessfully: true } known ? known.Result?.Authorization : null;
+
+    private bool CanRenew =>
+        _options is not { CredentialProvider: null, ReloadOptions: null, PasswordFile: null, TokenFile: null, CertificateFile: null };
 
     /// <summary>Returns the credentials. Concurrent callers share one call to the credential provider.</summary>
     /// <param name="refused">The credentials that a node has just refused, if any. This method then fetches new credentials.</param>
     public Task<RaftStoreCredentials?> GetAsync(Task<RaftStoreCredentials?>? refused = null)
     {
-        if (_current is { IsCompletedSuccessfully: true } known && known != refused)
+        if (_current is { IsCompletedSuccessfully: true } known && (known != refused || _options.CredentialProvider is null))
         {
             return known;
         }
 
         lock (_gate)
         {
-            return _current = _current is { IsFaulted: false } current && current != refused ? current : Task.Run(FetchAsync);
+            return _current = _current is { IsFaulted: false } current && current != refused ? current : ClientRuntime.Run(FetchAsync);
+        }
+    }
+
+    /// <summary>Looks for new credentials after status 401 or 403. A missing permission counts too, because the new credentials may be another
+    /// account's.</summary>
+    /// <returns>Whether <see cref="GetAsync"/> may now give other credentials than the call had.</returns>
+    public bool TryRenew(ClientCall call, ApiResponse refusal)
+    {
+        if (_options.CredentialProvider is not null)
+        {
+            return refusal.Code == RaftStoreErrorCode.Unauthenticated;
+        }
+
+        TimeSpan sentAt = context.Now - refusal.Elapsed;
+        lock (_gate)
+        {
+            // Requests that were in flight together share one read.
+            if (CanRenew && _current == call.Credentials && _readAt <= sentAt)
+            {
+                _readAt = context.Now;
+                RaftStoreCredentials? old = _current!.Result;
+                RaftStoreCredentials? read = TryRead() ?? old;
+                bool hasNewFiles = PemFiles.Of(_options.Tls)?.Reload(context.Log) == true;
+
+                // A new password gives the same user no more permissions, and the cluster may not know it yet.
+                if (read?.Authorization != old?.Authorization && (refusal.Status == 401 || read?.User is null || read.User != old?.User))
+                {
+                    ClientLog.Reloaded(context.Log, "the credentials");
+                    _current = Task.FromResult(read);
+                }
+                else if (hasNewFiles)
+                {
+                    // Calls compare the tasks, and Task.FromResult would return a cached one for null.
+                    TaskCompletionSource<RaftStoreCredentials?> renewed = new();
+                    renewed.SetResult(old);
+                    _current = renewed.Task;
+                }
+            }
+
+            return _current != call.Credentials;
+        }
+    }
+
+    /// <summary>Learns from a call's final response whether the credentials work.</summary>
+    public void Observe(ClientCall call, ApiResponse response)
+    {
+        if (call.Request.IsAnonymous)
+        {
+            return;
+        }
+
+        if (response.Status == 401 && _wereAccepted && CanRenew)
+        {
+            if (!_areRefused)
+            {
+                ClientLog.CredentialsRefused(context.Log, response.Problem.Detail);
+            }
+
+            _areRefused = call.AwaitsCredentials = true;
+        }
+        else if ((_areRefused || !_wereAccepted) && response.IsConclusive)
+        {
+            (_wereAccepted, _areRefused) = (true, false);
+        }
+    }
+
+    /// <returns>Null if there are no credentials, or they cannot be read.</returns>
+    private RaftStoreCredentials? TryRead()
+    {
+        try
+        {
+            RaftStoreClientOptions options = _options.ReloadOptions?.Invoke() ?? _options;
+            RaftStoreCredentials? credentials = options.Endpoints.Intersect(_options.Endpoints).Any() ? options.ReadCredentials()
+                : throw new InvalidOperationException("All endpoints have changed too, so the credentials may be for another cluster.");
+            _loggedError = null;
+            return credentials;
+        }
+        catch (Exception e)
+        {
+            // ReloadOptions runs the application's callbacks, which may throw anything.
+            if (e.Message != _loggedError)
+            {
+                ClientLog.ReloadFailed(context.Log, "the credentials", _loggedError = e.Message);
+            }
+
+            return null;
         }
     }
 
     private async Task<RaftStoreCredentials?> FetchAsync()
     {
-        using CancellationTokenSource limit = new(options.Timeout, options.TimeProvider);
+        using CancellationTokenSource limit = new(_options.Timeout, _options.TimeProvider);
         try
         {
-            return await options.CredentialProvider!(limit.Token).AsTask().WaitAsync(limit.Token).ConfigureAwait(false);
+            return await _options.CredentialProvider!(limit.Token).AsTask().WaitAsync(limit.Token).ConfigureAwait(false);
         }
         catch (Exception e)
         {

@@ -1,13 +1,31 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Microsoft.Extensions.Logging;
 using RaftStore.Contracts.Tls;
 
 namespace RaftStore.Client;
 
-/// <summary>Builds TLS options from PEM files, for the client and for kvctl.</summary>
-internal static class PemFiles
+/// <summary>Builds TLS options from PEM files, for the client and for kvctl, and builds new options when the files change. If a changed file cannot be used,
+/// the last good content stays in use.</summary>
+/// <remarks>Thread-safe. The files' contents are compared, because modification times are unreliable for symbolic links.</remarks>
+internal sealed class PemFiles
 {
+    /// <summary>How long the files are not read again while requests are being sent. An idle client reads nothing.</summary>
+    private static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(1);
+
+    private readonly object _gate = new();
+    private readonly Part<X509Certificate2Collection>? _authorities;
+    private readonly Part<SslStreamCertificateContext>? _identity;
+    private volatile SslClientAuthenticationOptions _current;
+    private long _readAt = ClientRuntime.SystemClock.GetTimestamp();
+
+    private PemFiles(Part<X509Certificate2Collection>? authorities, Part<SslStreamCertificateContext>? identity)
+    {
+        (_authorities, _identity) = (authorities, identity);
+        _current = Build();
+    }
+
     /// <returns>Null if there are no files.</returns>
     /// <exception cref="ArgumentException">A file is missing or invalid.</exception>
     public static SslClientAuthenticationOptions? Read(RaftStoreClientOptions options) => Read(options.CaFile, options.CertificateFile, options.KeyFile,
@@ -22,35 +40,66 @@ internal static class PemFiles
     /// <param name="certificateError">Creates the exception to throw if the certificate or its key cannot be loaded.</param>
     /// <returns>Null if there are no files.</returns>
     public static SslClientAuthenticationOptions? Read(string? caFile, string? certificateFile, string? keyFile, Func<Exception, Exception> caError,
-        Func<Exception, Exception> certificateError)
+        Func<Exception, Exception> certificateError) => (caFile ?? certificateFile) is null ? null : new PemFiles(
+            caFile is null ? null : new([caFile], (texts, _) => Certificates(texts[0]), caError),
+            certificateFile is null ? null : new([certificateFile, keyFile ?? certificateFile], Identify, certificateError))._current;
+
+    /// <summary>The files from which <c>Read</c> has built the options; null for any other options.</summary>
+    public static PemFiles? Of(SslClientAuthenticationOptions? tls) => (tls as LoadedOptions)?.Files;
+
+    /// <summary>The options for a new connection. The result is the same object until a file changes.</summary>
+    public SslClientAuthenticationOptions Current(ILogger log)
     {
-        if ((caFile ?? certificateFile) is null)
+        long readAt = Volatile.Read(ref _readAt);
+        TimeProvider clock = ClientRuntime.SystemClock;
+        if (clock.GetElapsedTime(readAt) >= ReloadInterval && Interlocked.CompareExchange(ref _readAt, clock.GetTimestamp(), readAt) == readAt)
         {
-            return null;
+            Reload(log);
         }
 
-        SslClientAuthenticationOptions tls = new();
-        if (caFile is not null)
+        return _current;
+    }
+
+    /// <summary>Reads the files now.</summary>
+    /// <returns>Whether the options have changed.</returns>
+    public bool Reload(ILogger log)
+    {
+        lock (_gate)
         {
-            tls.Trust(Load(() => Authorities(caFile), caError));
+            bool hasChanged = _authorities?.Reload(log) == true;
+            hasChanged |= _identity?.Reload(log) == true;
+            _current = hasChanged ? Build() : _current;
+            return hasChanged;
+        }
+    }
+
+    /// <summary>Says that a certificate has expired or is not valid yet, as a phrase that follows its name; null if it is valid now.</summary>
+    public static string? DescribeDates(X509Certificate2 certificate)
+    {
+        DateTime now = ClientRuntime.SystemClock.GetUtcNow().UtcDateTime;
+        (DateTime from, DateTime until) = (certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime());
+        return now > until ? FormattableString.Invariant($"expired at {until:u}")
+            : now < from ? FormattableString.Invariant($"is not valid until {from:u}") : null;
+    }
+
+    private static X509Certificate2Collection Certificates(string text)
+    {
+        X509Certificate2Collection certificates = [];
+        certificates.ImportFromPem(text);
+        return certificates.Count == 0 ? throw new CryptographicException("it holds no certificate")
+            : text.AsSpan().Count("-----BEGIN CERTIFICATE-----") > certificates.Count ? throw new CryptographicException("it holds an incomplete certificate")
+            : certificates;
+    }
+
+    private static SslStreamCertificateContext Identify(string[] texts, SslStreamCertificateContext? inUse)
+    {
+        X509Certificate2Collection chain = Certificates(texts[0]);
+        X509Certificate2 own = X509Certificate2.CreateFromPem(texts[0], texts[1]);
+        if (inUse is not null && DescribeDates(inUse.TargetCertificate) is null && DescribeDates(own) is { } dates)
+        {
+            throw new CryptographicException($"the new certificate {dates}");
         }
 
-        tls.ClientCertificateContext = certificateFile is null ? null : Load(() => Identify(certificateFile, keyFile), certificateError);
-        return tls;
-    }
-
-    private static X509Certificate2Collection Authorities(string path)
-    {
-        X509Certificate2Collection authorities = [];
-        authorities.ImportFromPemFile(path);
-        return authorities.Count > 0 ? authorities : throw new CryptographicException("it holds no certificate");
-    }
-
-    private static SslStreamCertificateContext Identify(string path, string? keyPath)
-    {
-        X509Certificate2Collection chain = [];
-        chain.ImportFromPemFile(path);
-        X509Certificate2 own = X509Certificate2.CreateFromPemFile(path, keyPath);
         if (OperatingSystem.IsWindows())
         {
             // Windows' TLS stack cannot use a key that exists only in memory.
@@ -64,15 +113,75 @@ internal static class PemFiles
         return SslStreamCertificateContext.Create(own, [.. chain.Skip(1)], offline: true);
     }
 
-    private static T Load<T>(Func<T> load, Func<Exception, Exception> error)
+    private static bool IsBadFile(Exception e) => e is IOException or UnauthorizedAccessException or ArgumentException or CryptographicException;
+
+    private LoadedOptions Build()
     {
-        try
+        // A resumed session would keep the identity of the certificate that it began with.
+        LoadedOptions tls = new(this) { ClientCertificateContext = _identity?.Value, AllowTlsResume = _identity is null };
+        if (_authorities is not null)
         {
-            return load();
+            tls.Trust(_authorities.Value);
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException or CryptographicException)
+
+        return tls;
+    }
+
+    private sealed class LoadedOptions(PemFiles files) : SslClientAuthenticationOptions
+    {
+        public PemFiles Files => files;
+    }
+
+    /// <summary>The CAs, or the certificate with its key. A bad file of one part does not hold back the other part.</summary>
+    private sealed class Part<T>
+        where T : class
+    {
+        private readonly string[] _paths;
+        private readonly Func<string[], T?, T> _parse;
+        private string[] _texts;
+        private string? _loggedError;
+
+        /// <param name="parse">Gets the files' contents, and the value in use.</param>
+        public Part(string[] paths, Func<string[], T?, T> parse, Func<Exception, Exception> error)
         {
-            throw error(e);
+            (_paths, _parse) = (paths, parse);
+            try
+            {
+                _texts = Array.ConvertAll(paths, File.ReadAllText);
+                Value = parse(_texts, null);
+            }
+            catch (Exception e) when (IsBadFile(e))
+            {
+                throw error(e);
+            }
+        }
+
+        public T Value { get; private set; }
+
+        public bool Reload(ILogger log)
+        {
+            try
+            {
+                string[] texts = Array.ConvertAll(_paths, File.ReadAllText);
+                bool hasChanged = !texts.SequenceEqual(_texts);
+                if (hasChanged)
+                {
+                    (Value, _texts) = (_parse(texts, Value), texts);
+                    ClientLog.Reloaded(log, _paths[0]);
+                }
+
+                _loggedError = null;
+                return hasChanged;
+            }
+            catch (Exception e) when (IsBadFile(e))
+            {
+                if (e.Message != _loggedError)
+                {
+                    ClientLog.ReloadFailed(log, string.Join(" and ", _paths.Distinct()), _loggedError = e.Message);
+                }
+
+                return false;
+            }
         }
     }
 }

@@ -5,7 +5,10 @@ namespace RaftStore.Client;
 /// <summary>A token, or a user's name and password. <see cref="object.ToString"/> shows neither.</summary>
 public sealed class RaftStoreCredentials
 {
-    private RaftStoreCredentials(string authorization) => Authorization = authorization;
+    private RaftStoreCredentials(string authorization, string? user = null) => (Authorization, User) = (authorization, user);
+
+    /// <summary>The user's name; null for a token.</summary>
+    internal string? User { get; }
 
     /// <summary>The value of the Authorization header.</summary>
     internal string Authorization { get; }
@@ -18,6 +21,6 @@ public sealed class RaftStoreCredentials
     /// <summary>A user's name and password. The name and password are sent with every request, so there is no login that could expire.</summary>
     /// <exception cref="ArgumentException">The name is empty or has a colon.</exception>
     public static RaftStoreCredentials FromPassword(string user, string password) => !string.IsNullOrEmpty(user) && !user.Contains(':')
-        ? new($"Basic {Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:{password}"))}")
+        ? new($"Basic {Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:{password}"))}", user)
         : throw new ArgumentException("User must not be empty or contain a colon.");
 }

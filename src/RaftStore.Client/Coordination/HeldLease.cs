@@ -6,6 +6,12 @@ namespace RaftStore.Client;
 /// <remarks>Thread-safe. The client starts counting the TTL when it sends a renewal, so its count never starts later than the server's.</remarks>
 internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
 {
+    /// <summary>Why a lease is lost if the cluster no longer knows it.</summary>
+    public const string Gone = "it has expired, or somebody revoked it";
+
+    /// <summary>The age of the last renewal at which the next is overdue, as a fraction of the TTL. The next is due after a third at most.</summary>
+    private const double OverdueAge = 0.4;
+
     /// <summary>How long before its expiry a lease is reported lost, as a fraction of the TTL. Reporting the loss early allows for clock drift, and gives the
     /// lease's holder time to stop.</summary>
     private const double Margin = 0.05;
@@ -33,6 +39,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     private bool _isRenewing;
     private bool _hasEnded;
     private volatile bool _isAbandoned;
+    private volatile string? _lastError;
 
     /// <param name="sentAt">When the request that created the lease was first sent.</param>
     public HeldLease(ClientContext context, RequestRunner runner, LeaseKeeper keeper, long id, TimeSpan ttl, TimeSpan sentAt)
@@ -52,7 +59,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
             // After a pause of this process, the LeaseKeeper's thread may not have noticed the expiry yet.
             if (Remaining <= TimeSpan.Zero)
             {
-                Lose("it could not be renewed in time");
+                Expire();
                 _ = CancelLostAsync();
             }
 
@@ -68,6 +75,18 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
             lock (_gate)
             {
                 return _isActive ? _renewedAt + (_ttl * (1 - Margin)) - _context.Now : TimeSpan.MaxValue;
+            }
+        }
+    }
+
+    /// <summary>Whether the lease should have been renewed by now.</summary>
+    public bool IsOverdue
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return !_hasEnded && _context.Now - _renewedAt > _ttl * OverdueAge;
             }
         }
     }
@@ -102,17 +121,31 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     {
         if (TryEnd(out bool wasActive))
         {
-            new Thread(() => _context.RunCallback(nameof(Lost), _lost.Cancel)) { IsBackground = true, Name = "raftstore-lost" }.UnsafeStart();
+            ClientRuntime.StartThread("raftstore-lost", () => _context.RunCallback(nameof(Lost), _lost.Cancel));
             if (wasActive)
             {
                 RaftStoreTelemetry.LeasesLost.Add(1);
-                ThreadPool.UnsafeQueueUserWorkItem(_ => ClientLog.LeaseLost(_context.Log, Id, reason), state: null);
+                _ = ClientRuntime.Run(() => ClientLog.LeaseLost(_context.Log, Id, reason));
             }
         }
     }
 
+    /// <summary>Loses the lease because its time is up, and names the cause if it is known.</summary>
+    public void Expire() =>
+        Lose("it could not be renewed in time" + ((_runner.Endpoints.OutageCause ?? _lastError) is { } cause ? $" ({cause.TrimEnd('.')})" : ""));
+
+    /// <summary>Records a successful renewal.</summary>
+    public void Renewed(TimeSpan sentAt)
+    {
+        lock (_gate)
+        {
+            (_renewedAt, _lastError) = (ClientContext.Max(_renewedAt, sentAt), null);
+        }
+    }
+
     /// <summary>Cancels <see cref="Lost"/>, and then revokes the lease. If no node responds soon, the revocation continues in the background.</summary>
-    public async ValueTask DisposeAsync() => await _release.Value.WaitAsync(LeaseKeeper.ReleaseTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    public async ValueTask DisposeAsync() =>
+        await _release.Value.WaitAsync(LeaseKeeper.ReleaseTimeout, ClientRuntime.SystemClock).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     public void Abandon()
     {
@@ -141,7 +174,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         }
 
         TryEnd(out _);
-        await CancelLostAsync().WaitAsync(CallbackTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await CancelLostAsync().WaitAsync(CallbackTimeout, ClientRuntime.SystemClock).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try
         {
             ApiResponse response = await _runner.RunAsync(LeaseClient.Release(Id), CancellationToken.None).ConfigureAwait(false);
@@ -160,7 +193,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     {
         try
         {
-            await _lost.CancelAsync().ConfigureAwait(false);
+            await ClientRuntime.CancelAsync(_lost).ConfigureAwait(false);
         }
         catch (AggregateException e)
         {
@@ -203,6 +236,7 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         {
             // Retry even if the server refused the renewal, because the credentials or permissions may be fixed before the lease expires.
             pause = ClientContext.Min(ClientContext.Max(_ttl / 20, MinInterval), FailoverTime);
+            _lastError = e.Message;
             ClientLog.BackgroundFailed(_context.Log, "keepalive", e);
         }
 
@@ -220,14 +254,11 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         if (response.Code == RaftStoreErrorCode.LeaseNotFound)
         {
-            Lose("it has expired, or somebody revoked it");
+            Lose(Gone);
             return;
         }
 
         response.Read(ApiJson.Default.LeaseInfo);
-        lock (_gate)
-        {
-            _renewedAt = ClientContext.Max(_renewedAt, sentAt);
-        }
+        Renewed(sentAt);
     }
 }

@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
 /// <summary>Owns the leases and lock claims of one client, from the request that creates them to their release. A dedicated thread notifies the holder when a
-/// lease is lost. A timer is not used, because a starved thread pool would delay both the renewals and the timer.</summary>
+/// lease is lost, and starts the <see cref="BlockingRenewer"/>. A timer is not used, because a starved thread pool would delay the timer too.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
 {
@@ -17,6 +17,7 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
 
     private readonly HashSet<HeldLease> _leases = [];
     private readonly HashSet<Task> _requests = [];
+    private readonly BlockingRenewer _renewer = new(context, runner);
     private bool _hasThread;
     private bool _isClosed;
 
@@ -45,7 +46,7 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
     /// <returns>Whether the cleanup has succeeded.</returns>
     public static async Task<bool> AbandonAsync(Task cleanup)
     {
-        await cleanup.WaitAsync(AbandonTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await cleanup.WaitAsync(AbandonTimeout, ClientRuntime.SystemClock).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return cleanup.IsCompletedSuccessfully;
     }
 
@@ -57,11 +58,23 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
         }
     }
 
+    /// <summary>Reports all leases as lost. A backup may contain them, so their holders still revoke them on disposal.</summary>
+    public void LoseAll()
+    {
+        lock (_leases)
+        {
+            foreach (HeldLease lease in _leases)
+            {
+                lease.Lose("the cluster was restored from a backup");
+            }
+        }
+    }
+
     /// <summary>Releases all leases, including those that are still being created.</summary>
     public async Task CloseAsync()
     {
         (HeldLease[] leases, Task[] requests) = Close();
-        await Task.WhenAll([.. leases.Select(lease => lease.DisposeAsync().AsTask()), .. requests]).WaitAsync(ReleaseTimeout)
+        await Task.WhenAll([.. leases.Select(lease => lease.DisposeAsync().AsTask()), .. requests]).WaitAsync(ReleaseTimeout, ClientRuntime.SystemClock)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
@@ -117,33 +130,34 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
             if (!_isClosed && _leases.Add(lease) && !_hasThread)
             {
                 _hasThread = true;
-                new Thread(Watch) { IsBackground = true, Name = "raftstore-leases" }.UnsafeStart();
+                ClientRuntime.StartLoop("raftstore-leases", ReportExpired);
             }
 
             return !_isClosed;
         }
     }
 
-    private void Watch()
+    /// <returns>The time until the next check; null if no lease is left.</returns>
+    private TimeSpan? ReportExpired()
     {
         lock (_leases)
         {
-            for (TimeSpan sleep = MaxSleep; _hasThread; _hasThread = _leases.Count > 0)
+            TimeSpan sleep = MaxSleep;
+            foreach (HeldLease lease in _leases)
             {
-                Monitor.Wait(_leases, sleep);
-                sleep = MaxSleep;
-                foreach (HeldLease lease in _leases)
+                if (lease.Remaining is { Ticks: > 0 } remaining)
                 {
-                    if (lease.Remaining is { Ticks: > 0 } remaining)
-                    {
-                        sleep = remaining < sleep ? remaining + TimeSpan.FromMilliseconds(1) : sleep;
-                    }
-                    else
-                    {
-                        lease.Lose("it could not be renewed in time");
-                    }
+                    sleep = remaining < sleep ? remaining + TimeSpan.FromMilliseconds(1) : sleep;
+                }
+                else
+                {
+                    lease.Expire();
                 }
             }
+
+            _renewer.Check(_leases);
+            _hasThread = _leases.Count > 0;
+            return _hasThread ? sleep : null;
         }
     }
 }

@@ -37,4 +37,20 @@ internal static partial class ClientLog
 
     [LoggerMessage(11, LogLevel.Warning, "No member of RaftStore is in zone {Zone}, so reads go to other zones. Compare the option Zone with kvctl status.")]
     public static partial void UnknownZone(ILogger log, string zone);
+
+    [LoggerMessage(20, LogLevel.Warning, "RaftStore cluster {Previous} was restored as {Cluster}, which this client now uses. Recent writes may be lost.")]
+    public static partial void Restored(ILogger log, string? previous, string? cluster);
+
+    [LoggerMessage(20, LogLevel.Information, "The RaftStore client has reloaded {Source}.")]
+    public static partial void Reloaded(ILogger log, string source);
+
+    [LoggerMessage(21, LogLevel.Warning, "The RaftStore client cannot reload {Source}, and keeps the last good version: {Reason}")]
+    public static partial void ReloadFailed(ILogger log, string source, string reason);
+
+    [LoggerMessage(22, LogLevel.Warning, "RaftStore no longer accepts the credentials. Renew them; watches and lock waits continue then. {Reason}")]
+    public static partial void CredentialsRefused(ILogger log, string? reason);
+
+    [LoggerMessage(23, LogLevel.Warning, "Thread pool starvation, or a pause of this process, delays calls to RaftStore ({Threads} threads, {Queued} queued "
+        + "work items). The nodes may be healthy. Do not block the pool's threads, or raise ThreadPool.SetMinThreads.")]
+    public static partial void Starved(ILogger log, int threads, long queued);
 }

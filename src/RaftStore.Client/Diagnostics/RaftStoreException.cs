@@ -34,9 +34,9 @@ public sealed class RaftStoreException(RaftStoreErrorCode code, WriteOutcome out
     /// <inheritdoc/>
     public WriteOutcome Outcome { get; } = outcome;
 
-    /// <summary>Whether the same call may succeed later, because the cause is an outage or overload. Check <see cref="Outcome"/> before you repeat a
-    /// write.</summary>
-    public bool IsTransient => Code is RaftStoreErrorCode.Unreachable or RaftStoreErrorCode.Timeout or RaftStoreErrorCode.NoLeader
+    /// <summary>Whether the same call may succeed later, because the cause is an outage or overload, or credentials that once worked and that the client
+    /// can read again. Check <see cref="Outcome"/> before you repeat a write.</summary>
+    public bool IsTransient => AwaitsCredentials || Code is RaftStoreErrorCode.Unreachable or RaftStoreErrorCode.Timeout or RaftStoreErrorCode.NoLeader
         or RaftStoreErrorCode.Unavailable or RaftStoreErrorCode.RateLimited or RaftStoreErrorCode.Internal or RaftStoreErrorCode.SessionExpired;
 
     /// <summary>Whether the caller is not authenticated or lacks a permission.</summary>
@@ -59,6 +59,9 @@ public sealed class RaftStoreException(RaftStoreErrorCode code, WriteOutcome out
 
     /// <summary>How many times the request was tried, failed connections included.</summary>
     public int Attempts { get; init; }
+
+    /// <summary>Whether the credentials were refused, and the client expects new ones.</summary>
+    internal bool AwaitsCredentials { get; init; }
 
     internal static string Describe(int status, string? title, string? detail, Uri endpoint) =>
         $"{endpoint.Authority} returned {status}{(string.IsNullOrEmpty(title) ? "" : $" ({title})")}{(string.IsNullOrEmpty(detail) ? "" : $": {detail}")}";

@@ -43,7 +43,7 @@ internal sealed class RaftStoreHealthCheck(IRaftStoreClient client, TimeSpan tim
     private string Explain(Exception failure) => (failure, client.State) switch
     {
         (RaftStoreException { IsTransient: false } or RaftStoreException { IsDenied: true }, _) => $"RaftStore refused the request: {failure.Message}",
-        _ when (client as RaftStoreClient)?.OutageCause is { } cause => $"RaftStore cannot be used: {cause}.",
+        _ when (((client as ScopedClient)?.Parent ?? client) as RaftStoreClient)?.OutageCause is { } cause => $"RaftStore cannot be used: {cause}.",
         (RaftStoreException { Status: null, Code: RaftStoreErrorCode.Unavailable }, _) => failure.Message,
         (_, RaftStoreConnectionState.Disconnected or RaftStoreConnectionState.Connecting) => "No node of RaftStore responds.",
         _ => "RaftStore has no quorum: a majority did not confirm a read in time.",

@@ -11,7 +11,8 @@ public static class RaftStoreHostingExtensions
     /// <summary>Registers a singleton <see cref="IRaftStoreClient"/> with logging, a health check, traces and metrics.</summary>
     /// <remarks>Options are read from the section <c>RaftStore:Client</c>, then <c>RaftStore:Client:NAME</c>, then <c>ConnectionStrings:NAME</c>, and the
     /// callbacks run last. A missing, misspelt or invalid option stops the host's start with an <see cref="OptionsValidationException"/> that names it. The
-    /// client does not connect until its first call, so the host can start even if the store is down.</remarks>
+    /// client does not connect until its first call, so the host can start even if the store is down. If a node refuses the credentials, the client
+    /// reads the configuration and runs the callbacks again.</remarks>
     /// <param name="builder">The host's builder.</param>
     /// <param name="connectionName">The name under <c>ConnectionStrings</c>.</param>
     /// <param name="configureOptions">Changes the client's options.</param>
@@ -41,11 +42,18 @@ public static class RaftStoreHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(configuration);
         ArgumentException.ThrowIfNullOrEmpty(connectionName);
-        RaftStoreClientOptions options = new();
-        ClientConfigurationReader.Read(configuration, connectionName, options);
-        configureOptions?.Invoke(options);
+        RaftStoreClientOptions options = Read();
         ClientConfigurationReader.Validate(options, connectionName);
+        options.ReloadOptions ??= Read;
         return options;
+
+        RaftStoreClientOptions Read()
+        {
+            RaftStoreClientOptions read = new();
+            ClientConfigurationReader.Read(configuration, connectionName, read);
+            configureOptions?.Invoke(read);
+            return read;
+        }
     }
 
     private static IHostApplicationBuilder Add(

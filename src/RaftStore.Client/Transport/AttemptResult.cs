@@ -6,6 +6,9 @@ namespace RaftStore.Client;
 /// <summary>The result of one attempt: a response or an error. For an error, the result also records whether the request may have been sent.</summary>
 internal readonly struct AttemptResult
 {
+    /// <summary>The description of a node that does not listen.</summary>
+    public const string Refused = "refused the connection";
+
     public AttemptResult(ApiResponse response)
     {
         Response = response;
@@ -39,14 +42,20 @@ internal readonly struct AttemptResult
             return response.IsSuccess || response.IsOfAnotherCluster ? "is not a node of this cluster" : $"returned {response.Status}";
         }
 
+        if (!TimedOut && Find<CertificateRefusedException>(Error) is { } refusal)
+        {
+            return refusal.Message;
+        }
+
         if (!MayHaveBeenSent)
         {
-            return TlsErrorOf(Error) ?? SocketErrorOf(Error) switch
+            return TlsErrorOf(Error) ?? Find<SocketException>(Error)?.SocketErrorCode switch
             {
-                SocketError.ConnectionRefused => "refused the connection",
+                SocketError.ConnectionRefused => Refused,
                 SocketError.HostNotFound or SocketError.NoData or SocketError.TryAgain => "cannot be found (no such host name)",
                 SocketError.HostUnreachable or SocketError.NetworkUnreachable => "is unreachable",
                 { } other => $"could not be reached ({other})",
+                null when !TimedOut && Find<IOException>(Error) is not null => "closed the connection before it responded",
                 null => "could not be reached in time",
             };
         }
@@ -57,27 +66,28 @@ internal readonly struct AttemptResult
     /// <summary>Whether the error occurred before a connection was established.</summary>
     /// <param name="isCancelled">Whether the attempt was cancelled. The HTTP handler also throws OperationCanceledException when connecting times out.</param>
     public static bool NeverConnected(Exception? error, bool isCancelled) => error is OperationCanceledException ? !isCancelled
-        : (error as HttpRequestException)?.HttpRequestError
+        : Find<CertificateRefusedException>(error) is { IsBeforeRequests: true } || (error as HttpRequestException)?.HttpRequestError
             is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError;
 
+    /// <summary>Whether a result of <see cref="Describe"/> blames the certificate of either side.</summary>
+    public static bool IsAboutCertificate(string? description) => description?.Contains("certificate", StringComparison.Ordinal) == true;
+
+    /// <remarks>Only the messages say why a handshake failed. The names of the chain's errors in them are never translated.</remarks>
     private static string? TlsErrorOf(Exception? error) => error switch
     {
         not HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => null,
         { InnerException: AuthenticationException { Message: var why } } when why.Contains("certificate", StringComparison.OrdinalIgnoreCase) =>
-            $"sent a certificate that is not trusted here ({why.TrimEnd('.')})",
+            $"sent a certificate that is not trusted here, because {FaultIn(why)} ({why.TrimEnd('.')})",
+        _ when error.GetBaseException().Message is var why && why.Contains("alert", StringComparison.OrdinalIgnoreCase) =>
+            $"refused the TLS handshake, perhaps because of the client certificate ({why.TrimEnd('.')})",
         _ => "does not speak TLS; try http:// instead of https://",
     };
 
-    private static SocketError? SocketErrorOf(Exception? error)
-    {
-        for (Exception? e = error; e is not null; e = e.InnerException)
-        {
-            if (e is SocketException socket)
-            {
-                return socket.SocketErrorCode;
-            }
-        }
+    private static string FaultIn(string message) => message.Contains("NameMismatch", StringComparison.Ordinal) ? "it is for another host name"
+        : message.Contains("NotTimeValid", StringComparison.Ordinal) ? "it has expired or is not valid yet"
+        : message.Contains("PartialChain", StringComparison.Ordinal) || message.Contains("UntrustedRoot", StringComparison.Ordinal) ? "its CA is unknown"
+        : "it is invalid";
 
-        return null;
-    }
+    private static T? Find<T>(Exception? error)
+        where T : Exception => error is null ? null : error as T ?? Find<T>(error.InnerException);
 }

@@ -1,5 +1,6 @@
 using System.Net.Security;
 using Grpc.Net.Client;
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Client;
 using RaftStore.Contracts.Tls;
 using RaftStore.Kvctl.Sessions;
@@ -68,9 +69,13 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
     /// <summary>Creates a channel that connects on first use.</summary>
     public GrpcChannel Connect(Uri endpoint)
     {
-        SocketsHttpHandler handler = DirectHandler.Create(Tls);
-        handler.EnableMultipleHttp2Connections = true;
-        handler.KeepAlivePingDelay = handler.KeepAlivePingTimeout = PingDelay;
+        HttpMessageHandler handler = TlsReloadingHandler.Create(Tls, NullLogger.Instance, tls =>
+        {
+            SocketsHttpHandler direct = DirectHandler.Create(tls);
+            direct.EnableMultipleHttp2Connections = true;
+            direct.KeepAlivePingDelay = direct.KeepAlivePingTimeout = PingDelay;
+            return direct;
+        });
         return GrpcChannel.ForAddress(
             endpoint, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = MaxResponseBytes });
     }

@@ -106,6 +106,7 @@ internal static class RequestErrors
             failure.Message.Contains("NameMismatch", StringComparison.Ordinal)
                 ? " Use a host name from the certificate, or issue a new one with tls init --hosts."
             : failure.Message.Contains("not trusted", StringComparison.Ordinal) ? " Give the cluster's CA certificate with --cacert." : "",
+        { Status: null } when failure.Message.Contains("client certificate", StringComparison.Ordinal) => " Check --cert and --key.",
         { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } =>
             " If the cluster uses TLS, use https://. If it asks for client certificates, check --cert; the node's log says why it refuses one.",
         { Status: 401 } => " Use kvctl login NAME, or --user, --token-file or --cert.",

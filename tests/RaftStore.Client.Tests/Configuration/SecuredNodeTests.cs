@@ -1,5 +1,3 @@
-using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
 using RaftStore.Client.Tests.Fakes;
 using RaftStore.Contracts;
 using RaftStore.TestKit.Processes;
@@ -16,15 +14,15 @@ public sealed class SecuredNodeTests : IDisposable
     [Fact]
     public async Task Client_CertificatePasswordAndEndedLogin_AllWorkWithinAPrefix()
     {
-        (string certificate, string key) = WriteCertificate();
+        string certificate = new RootCertificate(Path.Combine(_directory.FullName, "root.pem")).Path;
         string address = $"https://localhost:{Ports.Next()}";
         using ServerProcess server = ServerProcess.Start(
         [
             "--data", Path.Combine(_directory.FullName, "data"), "--listen", address, "--peer-listen", $"127.0.0.1:{Ports.Next()}",
-            "--tls-cert", certificate, "--tls-key", key, "--tls-client-ca", certificate,
+            "--tls-cert", certificate, "--tls-key", certificate, "--tls-client-ca", certificate,
         ]);
         string connection = $"{address};CaFile={certificate};Timeout=2m;ConnectTimeout=1m";
-        await using RaftStoreClient root = new($"{connection};CertificateFile={certificate};KeyFile={key}");
+        await using RaftStoreClient root = new($"{connection};CertificateFile={certificate}");
         await root.Auth.PutUserAsync("root", password: null, ["root"]);
         await root.Auth.PutRoleAsync(new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: "app/") { Access = "readwrite" }] });
         await root.Auth.PutUserAsync("ada", "a;b", ["app"]);
@@ -51,21 +49,5 @@ public sealed class SecuredNodeTests : IDisposable
 
         await using ILockHandle held = await waiting.WaitAsync(Eventually.Deadline);
         Assert.Equal((2, 2), ((await client.PutAsync("app/k", "2", new PutOptions { Fence = held.Fence })).Version, logins));
-    }
-
-    /// <summary>One self-signed certificate serves as the CA, the server and the user root.</summary>
-    private (string Certificate, string Key) WriteCertificate()
-    {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        CertificateRequest request = new("CN=root", key, HashAlgorithmName.SHA256);
-        SubjectAlternativeNameBuilder names = new();
-        names.AddDnsName("localhost");
-        request.CertificateExtensions.Add(names.Build());
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
-        using X509Certificate2 certificate = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(90));
-        (string Certificate, string Key) paths = (Path.Combine(_directory.FullName, "root.pem"), Path.Combine(_directory.FullName, "root.key"));
-        File.WriteAllText(paths.Certificate, certificate.ExportCertificatePem());
-        File.WriteAllText(paths.Key, key.ExportPkcs8PrivateKeyPem());
-        return paths;
     }
 }

@@ -9,11 +9,11 @@ public sealed class FailoverTests
     [Fact]
     public async Task Leader_FrozenAndThenKilled_NoIncrementLockOrChangeIsLost()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
 
         // The timeouts are out of reach, so only the probes can move a call. The only endpoint is the node that will freeze.
         TestNode frozen = await cluster.LeaderAsync();
-        await using RaftStoreClient store = new($"{frozen.ClientAddress};Timeout=10m;AttemptTimeout=10m");
+        await using RaftStoreClient store = new($"{frozen.ClientAddress};{cluster.RootLogin};Timeout=10m;AttemptTimeout=10m");
         await cluster.HoldsAsync("the client knows all nodes", async () =>
             (await Task.WhenAll(Enumerable.Range(0, 3).Select(_ => store.ReadAsync("n", new() { Consistency = ReadConsistency.Stale }))))
             .DistinctBy(read => read.Node).Count() == 3);

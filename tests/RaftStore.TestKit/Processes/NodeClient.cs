@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
@@ -31,10 +32,10 @@ public sealed class NodeClient : IDisposable
 {
     private readonly HttpClient _http;
 
-    public NodeClient(string address)
+    public NodeClient(string address, SslClientAuthenticationOptions? tls = null)
     {
         Address = address;
-        var handler = new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false };
+        var handler = new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false, SslOptions = tls ?? new() };
         _http = new HttpClient(handler) { BaseAddress = new Uri(address), Timeout = TimeSpan.FromSeconds(15) };
     }
 

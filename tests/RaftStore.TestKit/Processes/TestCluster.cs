@@ -16,16 +16,28 @@ public sealed class TestCluster : IDisposable
 
     /// <summary>Creates a cluster. No node runs yet.</summary>
     public TestCluster(ILauncher launcher, int size, params string[] extraArguments)
+        : this(launcher, size, isSecured: false, extraArguments)
+    {
+    }
+
+    private TestCluster(ILauncher launcher, int size, bool isSecured, string[] extraArguments)
     {
         Launcher = launcher;
-        ExtraArguments = extraArguments;
         Directory = System.IO.Directory.CreateTempSubdirectory("raftstore-test-").FullName;
+        Certificate = isSecured ? new RootCertificate(Path.Combine(Directory, "root.pem")) : null;
+        ExtraArguments = Certificate is { Path: var pem } ? [.. extraArguments, "--tls-cert", pem, "--tls-key", pem, "--tls-client-ca", pem] : extraArguments;
         Nodes = [.. Enumerable.Range(1, size).Select(number => new TestNode(this, $"n{number}"))];
         _initialMembers = Nodes;
     }
 
     /// <summary>Server flags for tests that need one leader throughout, even on a machine that stalls for seconds.</summary>
     public static string[] LongTimeouts => ["--election-timeout-min", "6s", "--election-timeout-max", "7s", "--request-timeout", "14s"];
+
+    /// <summary>The certificate of a cluster from <see cref="StartSecuredAsync"/>; otherwise null.</summary>
+    public RootCertificate? Certificate { get; }
+
+    /// <summary>The part of a connection string that makes a client the user root of a secured cluster.</summary>
+    public string RootLogin => $"CaFile={Certificate!.Path};User=root;Password=secret";
 
     public ILauncher Launcher { get; }
 
@@ -46,9 +58,15 @@ public sealed class TestCluster : IDisposable
     public static Task<TestCluster> StartAsync(int size, params string[] extraArguments) => StartAsync(new ProcessLauncher(), size, extraArguments);
 
     /// <summary>Starts every node and waits until all are ready.</summary>
-    public static async Task<TestCluster> StartAsync(ILauncher launcher, int size, params string[] extraArguments)
+    public static Task<TestCluster> StartAsync(ILauncher launcher, int size, params string[] extraArguments) =>
+        StartAsync(new TestCluster(launcher, size, extraArguments));
+
+    /// <summary>Starts every node as a process with TLS, and turns authentication on. Each node's <see cref="TestNode.Http"/> is the user root.</summary>
+    public static Task<TestCluster> StartSecuredAsync(int size, params string[] extraArguments) =>
+        StartAsync(new TestCluster(new ProcessLauncher(), size, isSecured: true, extraArguments));
+
+    private static async Task<TestCluster> StartAsync(TestCluster cluster)
     {
-        var cluster = new TestCluster(launcher, size, extraArguments);
         try
         {
             foreach (TestNode node in cluster.Nodes)
@@ -57,6 +75,14 @@ public sealed class TestCluster : IDisposable
             }
 
             await cluster.AllReadyAsync();
+            if (cluster.Certificate is not null)
+            {
+                NodeClient http = cluster.Nodes[0].Http;
+                await cluster.HoldsAsync("authentication is on", async () =>
+                    await http.SendJsonAsync(HttpMethod.Put, "/v1/auth/users/root", """{"password":"secret","roles":["root"]}""") is (200, _)
+                    && await http.SendJsonAsync(HttpMethod.Post, "/v1/auth/enable", null) is (200, _));
+            }
+
             return cluster;
         }
         catch

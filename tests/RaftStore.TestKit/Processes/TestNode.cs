@@ -16,7 +16,7 @@ public sealed class TestNode : IDisposable
         ClientPort = Ports.Next();
         PeerPort = Ports.Next();
         DataPath = Path.Combine(cluster.Directory, name);
-        Http = new NodeClient(ClientAddress);
+        Http = new NodeClient(ClientAddress, cluster.Certificate?.ClientOptions());
     }
 
     public string Name { get; }
@@ -38,7 +38,7 @@ public sealed class TestNode : IDisposable
     /// <summary>The <c>raftstore.dll</c> of its next start; null for the build beside these tests.</summary>
     public string? DllPath { get; set; }
 
-    public string ClientAddress => string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{ClientPort}");
+    public string ClientAddress => string.Create(CultureInfo.InvariantCulture, $"{Scheme}://127.0.0.1:{ClientPort}");
 
     public string PeerAddress => string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{PeerPort}");
 
@@ -60,6 +60,8 @@ public sealed class TestNode : IDisposable
         .. (Joins is null ? (string[])["--cluster", _cluster.InitialMembers] : ["--join", Joins]),
             .. (PeerAdvertise is null ? (string[])[] : ["--peer-advertise", PeerAdvertise]), .. _cluster.ExtraArguments,
     ];
+
+    private string Scheme => _cluster.Certificate is null ? "http" : "https";
 
     /// <summary>Starts it with the cluster's launcher. With a runner or a <see cref="DllPath"/>, it always gets a process.</summary>
     /// <param name="runner">A program that runs the server; see <see cref="ServerProcess.Start"/>.</param>

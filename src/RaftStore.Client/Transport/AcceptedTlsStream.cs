@@ -1,0 +1,128 @@
+using System.Net.Security;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+
+namespace RaftStore.Client;
+
+/// <summary>A TLS connection that notices when the server refuses the client's certificate. In TLS 1.3, the client's handshake ends before the server has seen
+/// the certificate (RFC 8446, section 2). A refusal then looks like a connection that closes before its first byte.</summary>
+/// <remarks>An HTTP/2 server responds to the client's preface (RFC 9113, section 3.4). The write of the preface waits for that response, so no request is sent
+/// on a refused connection, and a write is known not to be applied.</remarks>
+internal sealed class AcceptedTlsStream : Stream
+{
+    private readonly SslStream _inner;
+    private readonly bool _isHttp2;
+    private readonly byte[] _firstByte = new byte[1];
+
+    /// <summary>Completes when the first byte has arrived, with null, or else with the refusal.</summary>
+    private readonly Task<CertificateRefusedException?> _verdict;
+
+    private volatile bool _isAccepted;
+
+    private AcceptedTlsStream(SslStream inner, bool isHttp2, X509Certificate2? certificate)
+    {
+        (_inner, _isHttp2) = (inner, isHttp2);
+        _verdict = ReadVerdictAsync(certificate);
+    }
+
+    public override bool CanRead => true;
+
+    public override bool CanSeek => false;
+
+    public override bool CanWrite => true;
+
+    public override long Length => throw new NotSupportedException();
+
+    public override long Position
+    {
+        get => throw new NotSupportedException();
+        set => throw new NotSupportedException();
+    }
+
+    /// <summary>Wraps each TLS connection of a handler.</summary>
+    public static void Attach(SocketsHttpHandler handler) => handler.PlaintextStreamFilter = (context, _) => new(context.PlaintextStream is SslStream tls
+        ? new AcceptedTlsStream(tls, context.NegotiatedHttpVersion.Major == 2,
+            handler.SslOptions.ClientCertificateContext?.TargetCertificate ?? tls.LocalCertificate as X509Certificate2)
+        : context.PlaintextStream);
+
+    public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
+        _isAccepted ? _inner.ReadAsync(buffer, cancellationToken) : ReadFirstAsync(buffer, cancellationToken);
+
+    public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
+        _isAccepted ? _inner.WriteAsync(buffer, cancellationToken) : WriteFirstAsync(buffer, cancellationToken);
+
+    public override Task FlushAsync(CancellationToken cancellationToken) => _inner.FlushAsync(cancellationToken);
+
+    public override void Flush() => _inner.Flush();
+
+    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+    public override void SetLength(long value) => throw new NotSupportedException();
+
+    protected override void Dispose(bool disposing)
+    {
+        _inner.Dispose();
+        base.Dispose(disposing);
+    }
+
+    private static string Describe(X509Certificate2? certificate) =>
+        certificate is null ? "closed the connection after the TLS handshake, so it may require a client certificate"
+        : PemFiles.DescribeDates(certificate) is { } dates ? $"refused the client certificate {certificate.Subject}, which {dates}"
+        : $"closed the connection after the TLS handshake, so it probably refuses the client certificate {certificate.Subject} from {certificate.Issuer} "
+            + "(the node's log says why)";
+
+    private async Task<CertificateRefusedException?> ReadVerdictAsync(X509Certificate2? certificate)
+    {
+        try
+        {
+            return await _inner.ReadAsync(_firstByte).ConfigureAwait(false) > 0 ? null : new(Describe(certificate), _isHttp2, inner: null);
+        }
+        catch (Exception e) when (e is IOException or ObjectDisposedException or AuthenticationException)
+        {
+            return new(Describe(certificate), _isHttp2, e);
+        }
+    }
+
+    private async Task WaitUntilAcceptedAsync(CancellationToken cancellationToken)
+    {
+        if (await _verdict.WaitAsync(cancellationToken).ConfigureAwait(false) is { } refusal)
+        {
+            throw refusal;
+        }
+    }
+
+    private async ValueTask<int> ReadFirstAsync(Memory<byte> buffer, CancellationToken cancellationToken)
+    {
+        await WaitUntilAcceptedAsync(cancellationToken).ConfigureAwait(false);
+
+        // The handler waits for data with an empty buffer.
+        _isAccepted = _firstByte.AsSpan().TryCopyTo(buffer.Span);
+        return _isAccepted ? 1 : 0;
+    }
+
+    private async ValueTask WriteFirstAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await _inner.WriteAsync(buffer, cancellationToken).ConfigureAwait(false);
+        }
+        catch (IOException)
+        {
+            await WaitUntilAcceptedAsync(cancellationToken).ConfigureAwait(false);
+            throw;
+        }
+
+        await (_isHttp2 ? WaitUntilAcceptedAsync(cancellationToken) : Task.CompletedTask).ConfigureAwait(false);
+    }
+}
+
+/// <summary>The server closed a TLS connection before it sent anything. The message is a phrase that follows the server's address.</summary>
+internal sealed class CertificateRefusedException(string message, bool isBeforeRequests, Exception? inner) : IOException(message, inner)
+{
+    /// <summary>Whether it is certain that no request was sent on the connection.</summary>
+    public bool IsBeforeRequests => isBeforeRequests;
+}
