@@ -152,7 +152,10 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         }
         finally
         {
-            await (client?.DisposeAsync() ?? ValueTask.CompletedTask).ConfigureAwait(false);
+            if (client is not null)
+            {
+                await client.DisposeAsync().ConfigureAwait(false);
+            }
         }
     }
 

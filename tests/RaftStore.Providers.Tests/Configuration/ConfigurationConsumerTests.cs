@@ -79,6 +79,30 @@ public sealed class ConfigurationConsumerTests(SingleNode node)
         Assert.Equal(expectedPercentage, definition.EnabledFor.Single().Parameters["Value"]);
     }
 
+    [Fact]
+    [Trait("Category", "Extended")]
+    public async Task FeatureManagement_FlagThatIsOffInEveryRevision_IsNeverOn()
+    {
+        const string Filter = Flag + "conditions/client_filters/0/";
+        await Store.Txn().Put(Flag + "id", "Shop").Put(Flag + "enabled", "false").CommitAsync();
+        using IHost host = await StartAsync(isMerging: true);
+        IFeatureManager features = host.Get<IFeatureManager>();
+
+        for (int i = 0; i < 400; i++)
+        {
+            Task write = i % 2 == 0
+                ? Store.Txn().Put(Flag + "enabled", "true").Put(Filter + "name", "Percentage").Put(Filter + "parameters/Value", "0").CommitAsync()
+                : Store.Txn().Put(Flag + "enabled", "false").Delete(KeyRange.Prefix(Filter)).CommitAsync();
+            while (!write.IsCompleted)
+            {
+                Assert.False(await features.IsEnabledAsync("Shop"));
+                await Task.Yield();
+            }
+
+            await write;
+        }
+    }
+
     private Task<IHost> StartAsync(bool isMerging, params string[] settings)
     {
         HostApplicationBuilder builder = Builder(node.Cluster.ConnectionString, settings);
