@@ -149,18 +149,17 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
     {
         try
         {
-            TransactionRequest gets = new(Success: [.. batch.Select(waiter => new TransactionOperation(Get: new GetOperation { Key = waiter.Key.Memory }))]);
-            ApiRequest request = new ApiRequest { Operation = "get-batch", Method = HttpMethod.Post, Target = "/v1/txn", PrefersLeader = true }
-                .WithJson(gets, ApiJson.Default.TransactionRequest);
-            request = request with { IsBackground = true, IsKeyRead = true, MaxResponseBytes = MaxResponseBytes };
+            ByteSequence[] keys = [.. batch.Select(waiter => waiter.Key)];
+            ApiRequest request = ApiRequest.Read("/v1/txn", "get-batch") with { Method = HttpMethod.Post, ContentType = ApiRequest.Json };
+            request = request with { Body = GetBatchJson.Write(keys), IsBackground = true, MaxResponseBytes = MaxResponseBytes };
 
             // Give the batch only half of the remaining timeout, to leave time for sending the gets separately if it fails.
             TimeSpan timeout = Left(batch[0].StartedAt) / 2;
             ApiResponse response = await runner.RunAsync(request, timeout, CancellationToken.None).ConfigureAwait(false);
-            IReadOnlyList<OperationResponse> results = response.Read(ApiJson.Default.TransactionResponse).Responses;
+            List<StoreEntry?> entries = GetBatchJson.Read(response.EnsureSuccess().Body, keys);
             for (int i = 0; i < batch.Count; i++)
             {
-                batch[i].Entry = results[i].Get!.Items is [var item] ? StoreEntry.Of(item) : null;
+                batch[i].Entry = entries[i];
             }
 
             _servedAt = context.Now;
