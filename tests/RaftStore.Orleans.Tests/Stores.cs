@@ -23,12 +23,10 @@ public sealed class Stores : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _cluster = await RaftStoreTestCluster.StartAsync(nodeCount: 1);
+        _cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, UseTls = true, UseAuthentication = true });
         AuthClient auth = _cluster.CreateClient(options => options.Timeout = Eventually.Deadline).Auth;
         _siloToken = await GrantAsync("silo", "orleans/", "readwrite");
         _clientToken = await GrantAsync("client", "orleans/clusters/", "read");
-        await auth.PutUserAsync("root", "a password", ["root"]);
-        await auth.SwitchAsync(isOn: true);
         (ForSilos, ForClients) = (CreateClient(), CreateClient(options => options.Token = _clientToken));
 
         async Task<string> GrantAsync(string name, string prefix, string access)

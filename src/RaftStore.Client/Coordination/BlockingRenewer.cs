@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
@@ -8,6 +9,7 @@ namespace RaftStore.Client;
 /// <summary>Renews overdue leases while the thread pool is starved. The HTTP handler needs the pool even for a synchronous request, so this class sends
 /// HTTP/1.1 itself, on its own thread and over a blocking socket.</summary>
 /// <remarks>Only the <see cref="LeaseKeeper"/>'s thread calls <see cref="Check"/>. At most one round of renewals runs at a time, and it asks one node.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "Each round disposes of its socket.")]
 internal sealed class BlockingRenewer(ClientContext context, RequestRunner runner)
 {
     /// <summary>The longest header section or body to read. A renewal's response has a few hundred bytes.</summary>
