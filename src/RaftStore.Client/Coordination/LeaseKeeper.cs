@@ -99,7 +99,12 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
     {
         lock (_leases)
         {
-            _requests.RemoveWhere(static earlier => earlier.IsCompleted);
+            // Searching on every call would make a burst of lock requests take quadratic time.
+            if (int.IsPow2(_requests.Count))
+            {
+                _requests.RemoveWhere(static earlier => earlier.IsCompleted);
+            }
+
             _requests.Add(request);
         }
     }
