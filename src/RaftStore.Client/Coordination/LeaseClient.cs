@@ -7,11 +7,12 @@ internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper) : IL
 
     /// <summary>A renewal is idempotent, so it is repeated like a read.</summary>
     public static ApiRequest KeepAlive(long id) =>
-        new() { Operation = "keepalive", Method = HttpMethod.Post, Target = $"{Target(id)}/keepalive", PrefersLeader = true, IsMultiplexed = true };
+        new() { Operation = "keepalive", Method = HttpMethod.Post, Target = $"{Target(id)}/keepalive", PrefersLeader = true, Lane = CallLane.Heartbeats };
 
     /// <summary>Revokes a lease whose id the cluster chose. Retrying the revocation is safe even without a session, because the cluster never assigns the same
     /// id twice.</summary>
-    public static ApiRequest Release(long id) => ApiRequest.Write(HttpMethod.Delete, Target(id), "release") with { IsRepeatable = true, IsCleanup = true };
+    public static ApiRequest Release(long id) =>
+        ApiRequest.Write(HttpMethod.Delete, Target(id), "release") with { Lane = CallLane.Housekeeping, IsRepeatable = true, IsCleanup = true };
 
     public async Task<LeaseStatus> GrantAsync(TimeSpan ttl, long? id = null, CancellationToken cancellationToken = default) =>
         Read(await runner.RunAsync(GrantRequest(ttl, id), cancellationToken).ConfigureAwait(false));

@@ -1,5 +1,3 @@
-using System.Security.Cryptography;
-
 namespace RaftStore.Client;
 
 /// <summary>Acquires a lock in two steps. The first step creates a claim: a lease that holds either the lock or a place in the lock's queue. The client keeps
@@ -9,8 +7,6 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
 {
     /// <summary>How long one request waits for the lock. Each request ends before a typical proxy would close the idle connection.</summary>
     private static readonly TimeSpan PollTime = TimeSpan.FromSeconds(20);
-
-    private static readonly string HostAndProcess = FormattableString.Invariant($"{Environment.MachineName}:{Environment.ProcessId}");
 
     public async Task<ILockHandle?> TryAcquireAsync(string name, TimeSpan wait, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -54,8 +50,8 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
     private static ApiRequest ClaimRequest(string name, TimeSpan wait, LockOptions options)
     {
         // Containers may share a host name and a process id, and two claims with one owner would share the lock. So the random part has 64 bits.
-        string unique = $"{HostAndProcess}:{RandomNumberGenerator.GetHexString(16, lowercase: true)}";
-        string owner = options.Owner is { } label && label != HostAndProcess ? $"{label} ({unique})" : unique;
+        string unique = $"{ClientRuntime.HostAndProcess}:{ClientRuntime.UniqueHex(16)}";
+        string owner = options.Owner is { } label && label != ClientRuntime.HostAndProcess ? $"{label} ({unique})" : unique;
         AcquireLockRequest body = new(ApiDuration.Format(options.Ttl), wait > TimeSpan.Zero ? "1s" : "0s", owner, Detached: true);
         ApiRequest request = ApiRequest.Write(HttpMethod.Post, Target(name), "lock").WithJson(body, ApiJson.Default.AcquireLockRequest);
         return request with { IsRepeatable = true, UsesSession = true };
@@ -103,7 +99,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         using CancellationTokenSource end = new(wait > RaftStoreClientOptions.MaxTime ? Timeout.InfiniteTimeSpan : wait, context.Options.TimeProvider);
         using CancellationTokenSource any = CancellationTokenSource.CreateLinkedTokenSource(caller, claim.Lost, end.Token);
         string target = string.Create(CultureInfo.InvariantCulture, $"{Target(name)}?lease={claim.Id}&wait={ApiDuration.Format(PollTime)}");
-        ApiRequest request = ApiRequest.Get(target, "lock-wait") with { Wait = PollTime, IsMultiplexed = true };
+        ApiRequest request = ApiRequest.Get(target, "lock-wait") with { Wait = PollTime };
         for (bool hasFailed = false; ;)
         {
             try

@@ -109,7 +109,7 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
                 ApiResponse head = await runner.RunAsync(request, left, caller).ConfigureAwait(false);
                 if (head.ClusterId is { } id && id != (_cluster ??= id))
                 {
-                    await (head.Stream?.DisposeAsync() ?? default).ConfigureAwait(false);
+                    using ResponseStream? unread = head.Stream;
                     throw Missed(ClusterIdentity.RevisionOf(head) + 1, "the cluster was restored from a backup");
                 }
 
