@@ -57,6 +57,16 @@ public sealed class DefaultSerializerTests(Stores stores) : IDisposable
     }
 
     [Fact]
+    public async Task State_RecordWithAGrainReferenceOrNull_ReadsBack()
+    {
+        var counter = _silo.Services.GetRequiredService<IGrainFactory>().GetGrain<Silos.ICounterGrain>(7);
+
+        Assert.Equal(new Order(0, counter), await RoundTripAsync(new Order(0, counter)));
+        Assert.Equal(0, (await stores.ForSilos.GetAsync(Key))!.Value.Span[0]);
+        Assert.Null(await RoundTripAsync<PlainProduct?>(null, "null"));
+    }
+
+    [Fact]
     public async Task Write_StateThatWouldReadBackChanged_IsRefused()
     {
         GrainState<Stack<PlainProduct>> state = new(new Stack<PlainProduct>([new PlainProduct { Stock = 1 }, new PlainProduct { Stock = 2 }]));
@@ -154,6 +164,9 @@ public sealed class HalfMarkedProduct
 
     public int Sell() => ++_sold;
 }
+
+[GenerateSerializer]
+public sealed record Order(int Count, Silos.ICounterGrain Counter);
 
 public sealed class PlainProduct
 {

@@ -82,6 +82,38 @@ public sealed class RaftStoreMembershipTableTests(Stores stores) : MembershipTab
         Assert.Equal(Prefix + "version", Assert.Single((await stores.ForSilos.ListAsync(Prefix)).Entries).Key.ToString());
     }
 
+    [Fact]
+    public async Task ReadAll_AfterARestore_HasTheLatestStatusOfEverySiloAndAHigherVersion()
+    {
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(nodeCount: 1);
+        IMembershipTable table = await JoinAsync();
+        await InsertAsync(table, Row(1));
+        await InsertAsync(table, Row(2));
+        RaftStoreTestSnapshot backup = await cluster.SaveSnapshotAsync();
+        MembershipTableData before = await table.ReadAllAsync();
+        Assert.True(await table.UpdateRowAsync(Row(2, SiloStatus.Dead), before.TryGet(Address(2))!.Item2, before.Version.Next()));
+        await table.CleanupDefunctSiloEntriesAsync(Noon.AddDays(1));
+        await InsertAsync(table, Row(3));
+
+        // A new client need not wait to follow the restore, so this silo joins before the repair.
+        await cluster.RestoreAsync(backup);
+        await InsertAsync(await JoinAsync(), Row(4));
+        MembershipTableData after = await table.ReadAllAsync();
+
+        Assert.Equal(
+            [(Address(1), SiloStatus.Active), (Address(2), SiloStatus.Dead), (Address(3), SiloStatus.Active), (Address(4), SiloStatus.Active)],
+            after.Members.Select(member => (member.Item1.SiloAddress, member.Item1.Status)).OrderBy(member => member.SiloAddress));
+        Assert.True(after.Version.Version > 4);
+
+        async Task<IMembershipTable> JoinAsync()
+        {
+            IRaftStoreClient client = cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
+            var joined = Silo(silo => silo.UseRaftStoreClustering().Services.AddSingleton(client)).GetRequiredService<IMembershipTable>();
+            await joined.InitializeMembershipTableAsync(tryInitTableVersion: true);
+            return joined;
+        }
+    }
+
     protected override Task<Action<ISiloBuilder>> SiloAsync() =>
         Task.FromResult<Action<ISiloBuilder>>(silo => silo.UseRaftStoreClustering().Services.AddSingleton(stores.ForSilos));
 

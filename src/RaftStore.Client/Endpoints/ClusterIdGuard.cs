@@ -4,7 +4,8 @@ namespace RaftStore.Client;
 /// cluster's id. If no id is configured, the client first asks every endpoint for its cluster id, because the endpoints may belong to different
 /// clusters.</summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transport, EndpointSet endpoints, AttemptTimeoutMonitor monitor, RestoreFollower restores)
+internal sealed class ClusterIdGuard(
+    ClientContext context, HttpTransport transport, EndpointSet endpoints, AttemptTimeoutMonitor monitor, RestoreFollower restores)
 {
     /// <summary>How long to wait for the other endpoints once one has responded. This timeout keeps a hung node from delaying the first request for
     /// long.</summary>

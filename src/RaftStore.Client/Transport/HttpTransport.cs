@@ -168,7 +168,7 @@ internal sealed class HttpTransport : IDisposable
         }
     }
 
-    private HttpRequestMessage Create(NodeEndpoint node, ClientCall call, Version version, HttpContent? content)
+    private static HttpRequestMessage Create(NodeEndpoint node, ClientCall call, Version version, HttpContent? content)
     {
         ApiRequest request = call.Request;
         HttpRequestMessage message = new(request.Method, new Uri(node.Origin + request.Target, AsWritten))

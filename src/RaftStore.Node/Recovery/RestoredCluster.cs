@@ -44,7 +44,8 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     /// <param name="unixTimeMs">The wall clock.</param>
     /// <param name="bump">How far to raise the index and the revision, at least 0; null to let <see cref="RevisionBump"/> choose.</param>
     /// <returns>The plan, or null if the new cluster's first revision would be too high.</returns>
-    public static RestoredCluster? Create(ClusterId source, string name, string peerAddress, (long Index, long Revision) last, long unixTimeMs, long? bump = null)
+    public static RestoredCluster? Create(
+        ClusterId source, string name, string peerAddress, (long Index, long Revision) last, long unixTimeMs, long? bump = null)
     {
         Span<byte> bytes = stackalloc byte[sizeof(ulong)];
         ulong inherited = source == ClusterId.None ? 0 : InheritedBits;

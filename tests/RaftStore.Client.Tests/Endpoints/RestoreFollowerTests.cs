@@ -186,7 +186,8 @@ public sealed class RestoreFollowerTests
 
             if (!hasLeader || request.Method != "PUT")
             {
-                return hasLeader ? Reply.Json(200, $$"""{"id":"{{revision}}","ttl":"10m"}""", headers) : Reply.Problem(503, "no-leader", "not-applied", headers);
+                return hasLeader ? Reply.Json(200, $$"""{"id":"{{revision}}","ttl":"10m"}""", headers)
+                    : Reply.Problem(503, "no-leader", "not-applied", headers);
             }
 
             Applied.Enqueue($"{cluster} {request.Headers["Idempotency-Key"]}");

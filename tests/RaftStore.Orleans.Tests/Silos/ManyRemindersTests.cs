@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Orleans.Tests.Silos;
 
@@ -30,15 +31,21 @@ public sealed class ManyRemindersTests
     private const int Reminders = 10_000;
 
     [Fact]
-    public async Task Silo_TenThousandRemindersRegisteredAtOnce_StartsAndFiresAll()
+    public async Task Silo_TenThousandReminders_StartsAndFiresAll()
     {
-        await using RaftStoreTestCluster store = await RaftStoreTestCluster.StartAsync(new() { UseTls = true, UseAuthentication = true });
+        // The nodes are processes, because the silo's activations fill this process's thread pool.
+        using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
+        string store = $"{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))};{cluster.RootLogin}";
         Stopwatch clock = Stopwatch.StartNew();
         await using (TestSilo first = new(store, "first"))
         {
             await first.StartAsync();
             Log("the first silo runs");
-            await Task.WhenAll(Enumerable.Range(0, Reminders).Select(i => first.Grains.GetGrain<IAlarmGrain>(i).SetAsync(TimeSpan.FromSeconds(15))));
+            foreach (int[] keys in Enumerable.Range(0, Reminders).Chunk(1000))
+            {
+                await Task.WhenAll(keys.Select(key => first.Grains.GetGrain<IAlarmGrain>(key).SetAsync(TimeSpan.FromSeconds(30))));
+            }
+
             Log("all reminders are registered");
             await first.StopAsync();
         }

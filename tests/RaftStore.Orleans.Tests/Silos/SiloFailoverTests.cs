@@ -181,7 +181,7 @@ public sealed class SiloFailoverTests : IAsyncLifetime
 
     private async Task<IGrainFactory> StartClientAsync(bool fromConfiguration)
     {
-        HostApplicationBuilder builder = TestSilo.CreateBuilder(_store, fromConfiguration ? ["Clustering"] : []);
+        HostApplicationBuilder builder = TestSilo.CreateBuilder(_store.ConnectionString, fromConfiguration ? ["Clustering"] : []);
         builder.AddRaftStoreClient("store", options => options.Timeout = Eventually.Deadline);
         builder.UseOrleansClient(client => (fromConfiguration ? client : client.UseRaftStoreClustering())
             .Configure<ClientMessagingOptions>(options => options.ResponseTimeout = TimeSpan.FromSeconds(5)));

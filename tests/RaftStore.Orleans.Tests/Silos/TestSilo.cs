@@ -13,16 +13,22 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
     public const string SenderKey = "sender";
 
     private readonly CancellationTokenSource _killed = new();
-    private readonly RaftStoreTestLink _link;
+    private readonly RaftStoreTestLink? _link;
     private readonly IHost _host;
     private Task? _stopped;
 
     /// <param name="fromConfiguration">Whether the configuration selects the providers, rather than the code.</param>
     public TestSilo(RaftStoreTestCluster store, string name, bool fromConfiguration = false)
+        : this(store.ConnectionString, name, store.CreateLink(), fromConfiguration)
     {
-        (Name, _link) = (name, store.CreateLink());
-        HostApplicationBuilder builder = CreateBuilder(store, fromConfiguration ? ["Clustering", "Reminders", "GrainStorage:Default"] : []);
-        builder.AddRaftStoreClient("store", _link.Attach);
+    }
+
+    /// <param name="link">Cuts the silo off from the store when it is killed; null for none.</param>
+    public TestSilo(string connectionString, string name, RaftStoreTestLink? link = null, bool fromConfiguration = false)
+    {
+        (Name, _link) = (name, link);
+        HostApplicationBuilder builder = CreateBuilder(connectionString, fromConfiguration ? ["Clustering", "Reminders", "GrainStorage:Default"] : []);
+        builder.AddRaftStoreClient("store", options => link?.Attach(options));
         builder.Services.AddSingleton<IFatalErrorHandler>(this);
         builder.UseOrleans(silo =>
         {
@@ -52,11 +58,11 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
     public string? FatalError { get; private set; }
 
     /// <summary>A host whose configuration names the store, and selects RaftStore for these kinds of provider.</summary>
-    public static HostApplicationBuilder CreateBuilder(RaftStoreTestCluster store, string[] providers)
+    public static HostApplicationBuilder CreateBuilder(string connectionString, string[] providers)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
         builder.Configuration.AddInMemoryCollection(providers.Select(kind => KeyValuePair.Create($"Orleans:{kind}:ProviderType", (string?)"RaftStore")));
-        builder.Configuration["ConnectionStrings:store"] = store.ConnectionString;
+        builder.Configuration["ConnectionStrings:store"] = connectionString;
         return builder;
     }
 
@@ -67,7 +73,7 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
     /// <summary>Ends the silo like a crash. It first loses the store and all its connections, so it can tell nobody.</summary>
     public void Kill()
     {
-        _link.Cut();
+        _link?.Cut();
         _killed.Cancel();
         _stopped ??= Task.Run(() => _host.StopAsync(_killed.Token));
     }
@@ -77,7 +83,7 @@ internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
         Kill();
 
         // Even a killed silo tries for two minutes to report its death.
-        _link.Restore();
+        _link?.Restore();
         await _stopped!.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         await ((IAsyncDisposable)_host).DisposeAsync();
         _killed.Dispose();
