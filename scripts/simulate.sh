@@ -10,6 +10,9 @@
 #   scripts/simulate.sh --backups [--seeds N] [--first F]
 #   scripts/simulate.sh --backups --seed S
 #       the same for clusters that back up to a faulty bucket
+#   scripts/simulate.sh --client [--seeds N] [--first F]
+#   scripts/simulate.sh --client --seed S
+#       the same for the .NET client, which calls the real HTTP endpoints
 #   scripts/simulate.sh --speed
 #       measures the simulator itself, on one thread: three nodes, 100 operations
 #       per virtual second
@@ -22,6 +25,10 @@ fi
 
 require_dotnet
 project="$REPO/src/RaftStore.Simulation"
+if [[ ${1:-} == --client ]]; then
+  project="$REPO/tests/RaftStore.ClientSimulation"
+  shift
+fi
 with_build_lock quietly dotnet_build "$project" -c Release
 
 # Compiling the framework's code for this processor makes many runs faster by about a seventh. But it takes half a second at the start, which a single
@@ -31,4 +38,4 @@ with_build_lock quietly dotnet_build "$project" -c Release
 # Collect garbage only every 128 MiB: by then nearly everything that a run allocated is garbage. Runs take a fifth less time, and the process needs no more
 # memory at its peak. A value from the environment wins.
 export DOTNET_GCgen0size="${DOTNET_GCgen0size:-0x8000000}"
-exec dotnet "$project/bin/Release/net10.0/RaftStore.Simulation.dll" "$@"
+exec dotnet "$project/bin/Release/net10.0/${project##*/}.dll" "$@"

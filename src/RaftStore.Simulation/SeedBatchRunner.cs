@@ -25,7 +25,7 @@ public static class SeedBatchRunner
         ulong first, ulong count, TextWriter output, TextWriter progress, string replay, Func<ulong, SimulationResult> run, CancellationToken cancellationToken)
         => Run(first, count, output, progress, replay, run, CoveragePoints.Expected, cancellationToken);
 
-    private static int Run(ulong first, ulong count, TextWriter output, TextWriter progress, string replay, Func<ulong, SimulationResult> run,
+    internal static int Run(ulong first, ulong count, TextWriter output, TextWriter progress, string replay, Func<ulong, SimulationResult> run,
         IReadOnlyList<string> expected, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(first, (ulong)long.MaxValue);

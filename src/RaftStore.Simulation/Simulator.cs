@@ -78,10 +78,16 @@ public static class Simulator
     public static SimulationResult RunBackups(ulong seed, Action<string>? listener = null)
     {
         using BackupRun world = new(seed, listener);
+        return RunAlone(world, world.Run);
+    }
+
+    /// <summary>Runs a world that is no part of its seed's usual run.</summary>
+    internal static SimulationResult RunAlone(SimulatedWorld world, Action run)
+    {
         (string? broken, string? failure) = (null, null);
         try
         {
-            world.Run();
+            run();
         }
         catch (Exception exception)
         {
@@ -89,7 +95,7 @@ public static class Simulator
             failure = Describe(world, broken, exception);
         }
 
-        return new(seed, world.Trace.Hash, world.Profile, new WorkloadCounts(), world.Coverage.Hits, world.Events.NowMs, failure) { BrokenRule = broken };
+        return new(world.Seed, world.Trace.Hash, world.Profile, new(), world.Coverage.Hits, world.Events.NowMs, failure) { BrokenRule = broken };
     }
 
     private static void Merge(SimulatedWorld second, SimulatedWorld into)

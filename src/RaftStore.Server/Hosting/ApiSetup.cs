@@ -29,10 +29,22 @@ internal static class ApiSetup
         EtcdEndpoints.AddServices(services);
     }
 
-    /// <summary>Adds the middleware in pipeline order, and maps the endpoints.</summary>
+    /// <summary>Adds the middleware, and maps the endpoints.</summary>
     public static void UseApi(this WebApplication app)
     {
         app.UseRouting();
+        app.UseApiMiddleware();
+
+        // Declare all instruments first, because etcd's metrics are aliases of them.
+        app.Services.GetRequiredService<INodeObserver>();
+        app.Services.GetRequiredService<RequestTelemetry>();
+        app.Services.GetRequiredService<ServerMetrics>().Declare();
+        MapEndpoints(app);
+    }
+
+    /// <summary>Adds the middleware in pipeline order.</summary>
+    public static void UseApiMiddleware(this IApplicationBuilder app)
+    {
         app.UseMiddleware<ExactRoutingMiddleware>();
         app.UseMiddleware<RequestScopeMiddleware>();
         app.UseMiddleware<RequestValidationMiddleware>();
@@ -41,12 +53,6 @@ internal static class ApiSetup
         app.UseMiddleware<LongRunningLimitMiddleware>();
         app.UseMiddleware<LeaderRedirectMiddleware>();
         app.UseMiddleware<WriteGuardMiddleware>();
-
-        // Declare all instruments first, because etcd's metrics are aliases of them.
-        app.Services.GetRequiredService<INodeObserver>();
-        app.Services.GetRequiredService<RequestTelemetry>();
-        app.Services.GetRequiredService<ServerMetrics>().Declare();
-        MapEndpoints(app);
     }
 
     /// <summary>Each class maps its own routes, with their permissions and descriptions.</summary>

@@ -22,8 +22,8 @@ internal sealed class RequestScopeMiddleware(
         {
             if (!request.Policy.RunsInline)
             {
-                // A request starts on an I/O thread that serves many sockets. Move the request to the thread pool.
-                await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+                // A request starts on an I/O thread that serves many sockets. Move the request to the thread pool, or to the simulator's scheduler.
+                await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
             }
 
             await next(context);

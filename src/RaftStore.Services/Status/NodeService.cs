@@ -12,7 +12,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Status;
 
 /// <summary>Exposes this node's identity, status and lifecycle to the APIs. Thread-safe.</summary>
-internal sealed class NodeService(NodeHost host, ServerSettings settings)
+internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
 {
     /// <summary>How long a starting node waits to catch up with the leader, in milliseconds. After this timeout, clients get errors instead of
     /// waiting.</summary>
@@ -33,7 +33,7 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     public ClusterId Cluster => host.Cluster;
 
     /// <inheritdoc cref="NodeHost.Members"/>
-    public Configuration? Members => host.Members;
+    public Configuration? Members => Machine.Members;
 
     /// <inheritdoc cref="ReplicaHost.IsReadReplica"/>
     public bool IsReadReplica => host.IsReadReplica;
@@ -53,49 +53,49 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     public NodeClock Clock => host.Clock;
 
     /// <inheritdoc cref="NodeHost.Phase"/>
-    public NodePhase Phase => host.Phase;
+    public NodePhase Phase => Machine.Phase;
 
     /// <inheritdoc cref="NodeHost.PhaseDetail"/>
-    public string PhaseDetail => host.PhaseDetail;
+    public string PhaseDetail => Machine.PhaseDetail;
 
     /// <inheritdoc cref="NodeHost.WaitsFor"/>
-    public string? WaitsFor => host.WaitsFor;
+    public string? WaitsFor => Machine.WaitsFor;
 
     /// <inheritdoc cref="NodeHost.Stopping"/>
     public CancellationToken Stopping => host.Stopping;
 
     /// <inheritdoc cref="NodeHost.Failed"/>
-    public CancellationToken Failed => host.Failed;
+    public CancellationToken Failed => Machine.Failed;
 
     /// <inheritdoc cref="NodeHost.Certificates"/>
-    public IEnumerable<TlsFiles> Certificates => host.Certificates;
+    public IEnumerable<TlsFiles> Certificates => Machine.Certificates;
 
     /// <inheritdoc cref="NodeHost.ClientCertificates"/>
-    public TlsFiles? ClientCertificates => host.ClientCertificates;
+    public TlsFiles? ClientCertificates => Machine.ClientCertificates;
 
     /// <inheritdoc cref="NodeHost.PeerCertificates"/>
-    public TlsFiles? PeerCertificates => host.PeerCertificates;
+    public TlsFiles? PeerCertificates => Machine.PeerCertificates;
 
     /// <inheritdoc cref="NodeHost.Events"/>
-    public IReadOnlyList<TimelineEvent> Events => host.Events;
+    public IReadOnlyList<TimelineEvent> Events => Machine.Events;
 
     /// <inheritdoc cref="NodeHost.DisconnectedPeers"/>
-    public IEnumerable<Member> DisconnectedPeers => host.DisconnectedPeers;
+    public IEnumerable<Member> DisconnectedPeers => Machine.DisconnectedPeers;
 
     /// <inheritdoc cref="NodeHost.DuplicatePeers"/>
-    public IReadOnlyList<DuplicateProcess> DuplicatePeers => host.DuplicatePeers;
+    public IReadOnlyList<DuplicateProcess> DuplicatePeers => Machine.DuplicatePeers;
 
     /// <inheritdoc cref="NodeHost.OlderCopyPeers"/>
-    public IEnumerable<Member> OlderCopyPeers => host.OlderCopyPeers;
+    public IEnumerable<Member> OlderCopyPeers => Machine.OlderCopyPeers;
 
     /// <inheritdoc cref="NodeHost.Clients"/>
-    public ActiveClientCounter Clients => host.Clients;
+    public ActiveClientCounter Clients => Machine.Clients;
 
     /// <inheritdoc cref="NodeHost.PeerCounters"/>
-    public PeerCounters PeerCounters => host.PeerCounters;
+    public PeerCounters PeerCounters => Machine.PeerCounters;
 
     /// <inheritdoc cref="NodeHost.Faults"/>
-    public FaultInjector? Faults => host.Faults;
+    public FaultInjector? Faults => Machine.Faults;
 
     /// <inheritdoc cref="ReplicaHost.Budget"/>
     public MemoryBudget Budget => host.Budget;
@@ -119,6 +119,9 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// to get revisions, sizes and hashes.</summary>
     public KvView? View => host.Replica?.View;
 
+    /// <summary>What only a real machine has: peers, certificates and a startup. The requests of simulated clients need none of it.</summary>
+    private NodeHost Machine => (NodeHost)host;
+
     /// <summary>Waits until this node has applied everything that the cluster has committed. Needs <see cref="IsStarted"/>.</summary>
     public ValueTask<RefusalReason> ConfirmReadAsync(int timeoutMs) => host.StartedReplica.ConfirmReadAsync(Clock.NowMs + timeoutMs);
 
@@ -126,7 +129,7 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     public ValueTask<ClusterView> DescribeClusterAsync() => host.StartedReplica.DescribeClusterAsync(Clock.NowMs + settings.RequestTimeoutMs);
 
     /// <inheritdoc cref="NodeHost.VersionOf"/>
-    public string? VersionOf(NodeId member) => host.VersionOf(member);
+    public string? VersionOf(NodeId member) => Machine.VersionOf(member);
 
     /// <summary>Completes once <see cref="IsServing"/> is true.</summary>
     public Task WaitUntilServingAsync(CancellationToken cancellationToken) => _serving.Task.WaitAsync(cancellationToken);
@@ -134,7 +137,7 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <summary>Waits until the node has started and caught up, then sets <see cref="IsServing"/>. The server calls this method once.</summary>
     public async Task CatchUpAsync(CancellationToken cancellationToken)
     {
-        await host.WaitUntilStartedAsync(cancellationToken);
+        await Machine.WaitUntilStartedAsync(cancellationToken);
         while (await ConfirmReadAsync(CatchUpTimeoutMs) is RefusalReason.Loading or RefusalReason.Overloaded || IsNewReadReplica)
         {
             await WaitToRetryAsync(() => Status.Loading is null && !IsNewReadReplica, cancellationToken);
@@ -146,7 +149,7 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <summary>Waits until the node has started and has confirmed a linearizable read.</summary>
     public async Task WaitUntilReadyAsync(CancellationToken cancellationToken)
     {
-        await host.WaitUntilStartedAsync(cancellationToken);
+        await Machine.WaitUntilStartedAsync(cancellationToken);
         while (await ConfirmReadAsync(settings.RequestTimeoutMs).AsTask().WaitAsync(cancellationToken) != RefusalReason.None)
         {
             await WaitToRetryAsync(() => Status is { Leader.IsNone: false, Loading: null, Divergence: null }, cancellationToken);
@@ -160,7 +163,7 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     {
         using CancellationTokenSource timeout = new(TimeSpan.FromMilliseconds(settings.RequestTimeoutMs), host.Time);
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Stopping, timeout.Token);
-        Task started = host.WaitUntilStartedAsync(end.Token);
+        Task started = Machine.WaitUntilStartedAsync(end.Token);
         await started.SuppressThrowing();
         if (host.Replica is { } replica)
         {

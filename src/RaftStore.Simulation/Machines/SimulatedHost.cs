@@ -25,7 +25,6 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
     private readonly RandomStream _random;
     private readonly VirtualScheduler _scheduler;
     private readonly PasswordHashing _passwords;
-    private readonly ClientLimits _limits;
     private readonly CancellationTokenSource _ended = new();
     private StartedNode? _started;
 
@@ -47,13 +46,13 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
         Budget.Streams.Resize(Budget.Streams.CapacityBytes / 3);
         Budget.Responses.Resize(Budget.Responses.CapacityBytes / _random.Between(1, 4), Budget.Responses.MaxPermitBytes);
         Budget.SharedPool.CapacityBytes = Budget.Responses.CapacityBytes / 2;
-        _limits = new ClientLimits(settings, clock);
+        Limits = new ClientLimits(settings, clock);
         Permissions = new Authorizer(this);
         Authenticator = new Authenticator(this, Permissions, _passwords, settings);
         Fairness = new FairQueuing(this, settings, NullLoggerFactory.Instance);
         NodeQuota quota = new(this, settings, NullLogger<NodeQuota>.Instance);
         Store = new KvService(this, Permissions, quota, new TrafficSampler(clock), Fairness, settings);
-        Watches = new WatchService(this, Store, _limits, Fairness, settings, NullLoggerFactory.Instance);
+        Watches = new WatchService(this, Store, Limits, Fairness, settings, NullLoggerFactory.Instance);
         History = new HistoryService(Store, Fairness, this, settings);
         Leases = new LeaseService(this, Store, Permissions);
         Locks = new LockService(this, Store, Leases, Permissions);
@@ -63,6 +62,8 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
     public SimulatedMachine Machine { get; }
 
     public ServerSettings Settings { get; }
+
+    public ClientLimits Limits { get; }
 
     public Authorizer Permissions { get; }
 
@@ -131,7 +132,7 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
         _ended.Cancel();
         _ended.Dispose();
         _passwords.Dispose();
-        _limits.Dispose();
+        Limits.Dispose();
         Fairness.Dispose();
     }
 
