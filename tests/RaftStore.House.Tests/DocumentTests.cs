@@ -31,6 +31,16 @@ public sealed class DocumentTests
     }
 
     [Fact]
+    public void Site_EveryPage_IsInTheSidebarOrAmongTheDecisions()
+    {
+        (string sidebar, string decisions) = (Repository.Read("docs/site/toc.yml"), Repository.Read("docs/adr/README.md"));
+
+        Rule.AssertNone(Repository.Files(".md").Where(path => path.StartsWith("docs/", StringComparison.Ordinal)
+            && !sidebar.Contains($"href: ../{path["docs/".Length..]}", StringComparison.Ordinal)
+            && !(path.StartsWith("docs/adr/", StringComparison.Ordinal) && decisions.Contains($"({Path.GetFileName(path)})", StringComparison.Ordinal))));
+    }
+
+    [Fact]
     public void Verification_EveryNamedTest_Exists()
     {
         string tests = string.Concat(Repository.Files(".cs").Where(path => path.StartsWith("tests/", StringComparison.Ordinal)).Select(Repository.Read));

@@ -24,6 +24,7 @@ public sealed class ScriptArgumentTests : IDisposable
     [InlineData("native.sh", "--nosuch")]
     [InlineData("vendor-ui.sh", "--nosuch")]
     [InlineData("package.sh", "--nosuch")]
+    [InlineData("docs.sh", "--nosuch")]
     [InlineData("cluster.sh", "nosuch")]
     [InlineData("cluster.sh", "heal", "1")]
     public async Task Script_WrongArgument_IsRefusedBeforeTheBuild(string script, params string[] arguments)
@@ -43,6 +44,7 @@ public sealed class ScriptArgumentTests : IDisposable
     [InlineData("simulate.sh")]
     [InlineData("native.sh")]
     [InlineData("package.sh")]
+    [InlineData("docs.sh")]
     [InlineData("cluster.sh")]
     [InlineData("netns-cluster.sh")]
     public async Task Help_OfScript_IsPrintedWithoutABuild(string script)
