@@ -3,13 +3,17 @@ using System.Text.RegularExpressions;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>The examples of <c>docs/guide.md</c> do what the guide says.</summary>
+/// <summary>The bash examples of the pages for developers print what the pages show.</summary>
 public sealed partial class GuideTests
 {
-    [Fact]
-    public async Task Guide_EveryExample_PrintsWhatIsShown()
+    [Theory]
+    [InlineData("guide.md")]
+    [InlineData("locks.md")]
+    [InlineData("undo.md")]
+    [InlineData("import-export.md")]
+    public async Task Guide_EveryExample_PrintsWhatIsShown(string page)
     {
-        string guide = await File.ReadAllTextAsync(Path.Combine(ServerProgram.RepositoryRoot, "docs", "guide.md"));
+        string guide = await File.ReadAllTextAsync(Path.Combine(ServerProgram.RepositoryRoot, "docs", page));
         using TestCluster cluster = new(Launchers.Any, 1);
         cluster.Nodes[0].Start();
         await cluster.AllReadyAsync();
@@ -27,7 +31,7 @@ public sealed partial class GuideTests
     internal static partial Regex Example();
 
     /// <summary>Revisions and ids depend on what ran before, also in the background.</summary>
-    [GeneratedRegex("(?<=revision |revision\":|lease |Fweb=)[0-9]+")]
+    [GeneratedRegex("(?<=revision |revision\":|lease |Fweb=|back to |--to )[0-9]+")]
     private static partial Regex Revision();
 
     /// <summary>On a slow machine, <c>kvctl lock</c> also says that it is waiting.</summary>
