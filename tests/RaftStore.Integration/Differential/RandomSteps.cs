@@ -13,7 +13,7 @@ public enum Topic
     Queues,
 }
 
-/// <summary>Makes random calls over so few keys, leases and names that they meet often. It avoids the differences that <c>docs/etcd.md</c>
+/// <summary>Makes random calls over so few keys, leases and names that they meet often. It avoids the differences that <c>docs/reference/etcd.md</c>
 /// lists, such as which of two faults of a request is named.</summary>
 internal sealed class RandomSteps(Topic topic, int seed)
 {
