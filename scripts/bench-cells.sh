@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Measures what a node and a mirror need, in several clusters of three nodes on
 # this machine: idle, and with up to 100 puts per second to each cluster. Prints
-# the table of docs/capacity.md in a minute. Nothing else should run meanwhile.
+# the table of docs/reference/measurements.md in a minute. Nothing else should
+# run meanwhile.
 #
 #   scripts/bench-cells.sh [CELLS]
 #

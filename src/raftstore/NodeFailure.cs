@@ -70,6 +70,6 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
         };
         return string.Create(CultureInfo.InvariantCulture,
             $"{failed.Message}: {advice} If the other members work, replace this one. If all stop at this entry, give it up: stop them, run "
-            + $"'raftstore recover --data DIR --before-entry {failed.Entry.Index} --dry-run', and see 'An entry cannot be applied' in docs/operations.md.");
+            + $"'raftstore recover --data DIR --before-entry {failed.Entry.Index} --dry-run'. See 'An entry cannot be applied' in docs/troubleshooting.md.");
     }
 }

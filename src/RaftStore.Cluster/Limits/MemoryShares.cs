@@ -2,7 +2,7 @@ using RaftStore.Kv;
 
 namespace RaftStore.Cluster.Limits;
 
-/// <summary>Divides a node's memory among everything that can grow. All sizes are in bytes. The table in <c>docs/capacity.md</c> is generated from
+/// <summary>Divides a node's memory among everything that can grow. All sizes are in bytes. The table in <c>docs/reference/limits.md</c> is generated from
 /// <see cref="Parts"/>.</summary>
 /// <remarks>The program, the store and the log come first, and clients share the rest. Clients also borrow the memory that the store does not use yet, but
 /// not for open watches and streams. The parts exceed the total only if <see cref="Shared"/> would be too small for the largest value.</remarks>

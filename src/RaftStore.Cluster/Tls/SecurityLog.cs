@@ -9,7 +9,7 @@ internal static partial class SecurityLog
     [LoggerMessage(2702, LogLevel.Warning, "The certificate for {Purpose} expires at {NotAfter:u}: replace {Path} and its key")]
     public static partial void CertificateExpires(ILogger log, string purpose, DateTime notAfter, string path);
 
-    [LoggerMessage(2705, LogLevel.Warning, "The CA for {Purpose} expires at {NotAfter:u}: see 'Change the CA' in docs/operations.md")]
+    [LoggerMessage(2705, LogLevel.Warning, "The CA for {Purpose} expires at {NotAfter:u}: see 'Change the CA' in docs/tls.md")]
     public static partial void AuthorityExpires(ILogger log, string purpose, DateTime notAfter);
 
     [LoggerMessage(2703, LogLevel.Error, "The audit log {Path} cannot be written: {Why}")]

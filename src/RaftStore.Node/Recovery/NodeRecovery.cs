@@ -48,7 +48,7 @@ public static class NodeRecovery
             {
                 throw new DataDirectoryException(CheckpointFile.PathIn(directory.WalPath), -1,
                     $"{mismatch}. Acknowledged writes could be lost, so the node does not start. After an upgrade, start the previous version again and "
-                        + "report this. Otherwise check the machine's memory, and see 'A replay differs' in docs/operations.md");
+                        + "report this. Otherwise check the machine's memory, and see 'A replay differs' in docs/troubleshooting.md");
             }
         }
         catch

@@ -42,7 +42,7 @@ internal static class ClusterChecks
         else if (!hasLeader && responding <= voters.Length / 2 && voters.Length > 0)
         {
             yield return Finding.Error($"The cluster has no quorum: {responding} of {voters.Length} voters respond. It serves only stale reads.",
-                "Start the other voters. If they are lost for good, see 'Recover from the loss of a majority' in docs/operations.md.");
+                "Start the other voters. If they are lost for good, see docs/recover.md.");
         }
         else if (!hasLeader)
         {
@@ -63,7 +63,7 @@ internal static class ClusterChecks
         {
             yield return Finding.Warning(
                 $"A cluster of {TextFormat.Count(voters.Length, "voter")} survives {TextFormat.Count((voters.Length - 1) / 2, "failure")}.",
-                "Run 3 or 5 voters: see 'Grow' in docs/operations.md.");
+                "Run 3 or 5 voters: see docs/members.md.");
         }
 
         string[] replicas = [.. view.Rows.Where(row => row.Member?.ReadReplica == true).Select(row => row.Name!)];
@@ -155,7 +155,7 @@ internal static class ClusterChecks
         {
             IEnumerable<string> sides = differing.GroupBy(one => one.Hash, one => one.Node).Select(Names);
             yield return Finding.Error($"The states differ at applied index {differing.Key}: {string.Join(" against ", sides)}.",
-                "Copy all data directories, and report this. Then see 'A node whose state differs' in docs/operations.md.");
+                "Copy all data directories, and report this. Then see 'A node whose state differs' in docs/troubleshooting.md.");
         }
 
         yield return compared is [var best, ..]
@@ -257,7 +257,7 @@ internal static class ClusterChecks
         .SelectMany(row => row.Status?.DuplicatePeers ?? [], (row, peer) => (row.Name, Peer: peer)).GroupBy(one => one.Peer, one => one.Name)
         .Select(by => Finding.Error(
             $"Two processes ran as {by.Key.Name}: at {by.Key.Address}, and at {by.Key.RefusedAddress} (refused by {string.Join(", ", by)}).",
-            "Delete the data directory that is a copy. See 'A copy of a node runs' in docs/operations.md.", by.Key.Name));
+            "Delete the data directory that is a copy. See 'A copy of a node runs' in docs/troubleshooting.md.", by.Key.Name));
 
     /// <summary>A member that is down cannot be matched with its endpoint if nobody knows its client address. It is then reported only as a member.</summary>
     private static bool CanSilentEndpointsBeMembers(ClusterView view) =>

@@ -21,11 +21,11 @@ internal static class DebugCommand
             Description = "The archive to create. Default: raftstore-debug-TIME.tar.gz. An existing file is never overwritten.",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var bundle = new Command("bundle", "Saves the findings of doctor, and each member's status, settings and metrics, for a bug report. The archive holds "
-            + "no keys, values, accounts or secrets. It does hold the members' names and addresses. It needs no quorum.") { file };
+        var bundle = new Command("bundle", "Saves an archive for a bug report. It has the findings of doctor, and each member's status, settings and metrics. "
+            + "The archive holds no keys, values, accounts or secrets. It does hold the members' names and addresses. It needs no quorum.") { file };
         bundle.SetAction(isWrite: false, (session, cancellationToken) => RunAsync(
             session, session.Parsed.GetValue(file) ?? $"raftstore-debug-{DateTime.UtcNow:yyyyMMdd-HHmmss}.tar.gz", cancellationToken));
-        return new Command("debug", "Collects diagnostics.") { bundle };
+        return new Command("debug", "Collects diagnostics for a bug report.") { bundle };
     }
 
     private static async Task<int> RunAsync(Session session, string path, CancellationToken cancellationToken)

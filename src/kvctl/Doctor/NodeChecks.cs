@@ -165,7 +165,7 @@ internal static class NodeChecks
     public static IEnumerable<Finding> Certificates(ClusterDiagnostics cluster)
     {
         const string Renew = "Replace its files with a renewed certificate. The node reloads them without a restart.";
-        const string ChangeCa = "Renewing the node's certificate does not help. See 'Change the CA' in docs/operations.md.";
+        const string ChangeCa = "Renewing the node's certificate does not help. See 'Change the CA' in docs/tls.md.";
         NodeDiagnostics[] nodes = [.. cluster.Nodes.Where(node => node.Status.Certificates is not null)];
         var all = nodes.SelectMany(node => node.Status.Certificates!.Select(one => one.CaNotAfter <= one.NotAfter
                 ? (node.Name, What: $"The CA of {node.Name} for {one.For}", Advice: ChangeCa, Left: LeftUntil(one.CaNotAfter.Value))
@@ -187,7 +187,7 @@ internal static class NodeChecks
                     && node.Status.Certificates!.All(one => one.For != purpose))
                 {
                     yield return Finding.Warning($"{node.Name} serves {purpose} at {address.Authority} without TLS.",
-                        "Unless the network or a proxy encrypts this traffic, set up TLS: see docs/security.md.", node.Name);
+                        "Unless the network or a proxy encrypts this traffic, set up TLS: see docs/tls.md.", node.Name);
                 }
             }
         }

@@ -93,12 +93,16 @@ public sealed class DoctorCommandTests : IDisposable
     public void Dispose() => _cluster.Dispose();
 
     [Fact]
-    public async Task Doctor_HealthyCluster_PassesEveryCheckAndOnlyReads()
+    public async Task Doctor_HealthyCluster_PassesEveryRowOfTheChecklistAndOnlyReads()
     {
+        string[] page = await File.ReadAllLinesAsync(Path.Combine(Repository.Root, "docs", "production-checklist.md"));
+        string[] checklist = [.. page.Where(line => line.StartsWith("| `", StringComparison.Ordinal)).Select(line => line.Split('`')[1])];
+
         Shell.Ran ran = await _cluster.RunAsync("doctor", "--strict");
 
         Assert.True(ran.Code == 0, ran.Text);
-        Assert.Equal(["members", "zones", "agreement", "versions", "sync", "clock", "limits", "memory", "certificates", "backups", "mirrors"],
+        Assert.NotEmpty(checklist);
+        Assert.Equal(checklist,
             ran.Text.Split('\n').Where(line => line.StartsWith("ok ", StringComparison.Ordinal)).Select(line => line[2..].TrimStart().Split(' ')[0]));
         Assert.All(_cluster.Requests, request => Assert.Equal("GET", request.Method));
     }

@@ -5,10 +5,11 @@ using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Integration.Cells;
 
-/// <summary>Runs the commands of <c>docs/cells.md</c> as they are written.</summary>
+/// <summary>Runs the commands of <c>docs/cells.md</c>, <c>docs/standby.md</c> and <c>docs/reference/mirror.md</c> as they are written.</summary>
 public sealed class ProcedureTests : IDisposable
 {
-    private static readonly string Page = Repository.Read("docs/cells.md");
+    private static readonly string Page =
+        Repository.Read("docs/cells.md") + Repository.Read("docs/standby.md") + Repository.Read("docs/reference/mirror.md");
 
     private readonly string _directory = Directory.CreateTempSubdirectory("raftstore-cells-").FullName;
 
@@ -53,7 +54,7 @@ public sealed class ProcedureTests : IDisposable
         using Cell primary = await StartAsync("primary");
         using Cell standby = await StartAsync("standby");
         await primary.Client.PutAsync("k/1", "mirrored");
-        using ServerProcess mirror = ServerProcess.StartProgram(Shell(Blocks("## Keep a standby")[0]));
+        using ServerProcess mirror = ServerProcess.StartProgram(Shell(Blocks("## Start the mirror")[0]));
         await standby.VerifyAsync(primary, "", mirror);
         await primary.Client.PutAsync("leased", "1", (await primary.Client.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 4 })).Id);
         await Eventually.HoldsAsync("the leased key is mirrored", async () => await standby.CountAsync("leased") == 1);
@@ -65,7 +66,7 @@ public sealed class ProcedureTests : IDisposable
         await Eventually.HoldsAsync("the lag exceeds the lease's time", async () => (await standby.StatusAsync("")).GetProperty("lagSeconds").GetDouble() > 7);
         Assert.False((await standby.StatusAsync("")).TryGetProperty("lagRevisions", out _));
         Assert.Equal(1, await standby.CountAsync("leased"));
-        Assert.Contains("may be missing", await Programs.RunAsync(Shell(Blocks("### Promote the standby")[0])), StringComparison.Ordinal);
+        Assert.Contains("may be missing", await Programs.RunAsync(Shell(Blocks("## Promote the standby")[0])), StringComparison.Ordinal);
         await standby.Client.PutAsync("k/2", "new");
         mirror.Signal(Signals.Continue);
         primary.Cluster.Nodes[0].Start();
@@ -73,7 +74,7 @@ public sealed class ProcedureTests : IDisposable
         await Eventually.HoldsAsync("the leased key expires", async () => await standby.CountAsync("leased") == 0);
 
         await primary.Cluster.AllReadyAsync();
-        using ServerProcess back = ServerProcess.StartProgram(Shell(Blocks("### Fail back")[0]));
+        using ServerProcess back = ServerProcess.StartProgram(Shell(Blocks("## Fail back")[0]));
         await primary.VerifyAsync(standby, "", back);
         Assert.Equal(["k/1", "k/2"], (await primary.Client.ListAsync("k/")).Kvs!.Select(item => Text(item.Key)));
         back.Signal(Signals.Terminate);

@@ -5,7 +5,7 @@ using static RaftStore.Integration.Zones.WideAreaCluster;
 
 namespace RaftStore.Integration.Zones;
 
-/// <summary>Clusters with real delay between their nodes. The tests print what they measure; <c>docs/regions.md</c> has the results.</summary>
+/// <summary>Clusters with real delay between their nodes. They print the figures of <c>docs/reference/measurements.md</c>.</summary>
 public sealed class ZoneTests(ITestOutputHelper output)
 {
     /// <summary>The zone of each of five voters.</summary>

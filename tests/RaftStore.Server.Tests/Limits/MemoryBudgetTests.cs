@@ -143,7 +143,7 @@ public sealed class MemoryBudgetTests
             Row("**sum**", shares => shares.Parts.Sum(part => part.Bytes) / (double)MiB),
             Row("largest permit", shares => shares.MaxPermit / (double)MiB), Row("number of connections", shares => shares.MaxConnections),
         ];
-        string path = Path.Combine(Repository.Root, "docs", "capacity.md");
+        string path = Path.Combine(Repository.Root, "docs", "reference", "limits.md");
         string page = File.ReadAllText(path);
         int start = page.IndexOf(Marker, StringComparison.Ordinal) + Marker.Length;
         string expected = page[..start] + string.Join('\n', rows) + page[page.IndexOf("\n\n", start, StringComparison.Ordinal)..];
