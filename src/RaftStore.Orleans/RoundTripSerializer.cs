@@ -4,6 +4,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using Microsoft.Extensions.Options;
 using Newtonsoft.Json;
+using Newtonsoft.Json.Linq;
 using Newtonsoft.Json.Serialization;
 using Orleans.Serialization;
 using Orleans.Storage;
@@ -23,7 +24,7 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
     private const byte BinaryMarker = 0;
     private const BindingFlags OwnMembers = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
-    private readonly ConcurrentDictionary<Type, bool> _hasAllIds = [];
+    private readonly ConcurrentDictionary<Type, FieldInfo[]?> _parts = [];
 
     private readonly OrleansJsonSerializer _json = new(Options.Create(new OrleansJsonSerializerOptions
     {
@@ -41,45 +42,62 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
 
     public BinaryData Serialize<T>(T? input)
     {
-        if (_hasAllIds.GetOrAdd(input?.GetType() ?? typeof(T), static type => HasAllIds(type, [])) && TrySerializeBinary(input) is { } bytes)
+        if (HasAllIds(input) && TrySerializeBinary(input) is { } bytes)
         {
             return bytes;
         }
 
+        // A difference proves nothing if the original has changed too, such as by a property that reads the clock.
         string json = _json.Serialize(input, typeof(T));
-        return _json.Serialize(_json.Deserialize(typeof(T), json), typeof(T)) == json ? new BinaryData(json) : throw new InvalidOperationException(
+        return Matches(_json.Deserialize(typeof(T), json)) || !Matches(input) ? new BinaryData(json) : throw new InvalidOperationException(
             $"This {typeof(T)} does not read back as it is written. Mark its classes with [GenerateSerializer], and their members with [Id].");
+
+        bool Matches(object? candidate) =>
+            _json.Serialize(candidate, typeof(T)) is var again && (again == json || JToken.DeepEquals(Normalize(again), Normalize(json)));
     }
 
     public T? Deserialize<T>(BinaryData input) => input.ToMemory() is { Span: [BinaryMarker, ..] } bytes
         ? binary.Deserialize<T>(bytes[1..]) : (T?)_json.Deserialize(typeof(T), input.ToString());
 
-    /// <summary>False if the binary format would silently leave out a public member of this type, or of a type that it contains.</summary>
-    private static bool HasAllIds(Type type, HashSet<Type> visited)
+    /// <summary>Ignores the order of members, which a concurrent dictionary does not keep, and the numbers of objects, which follow that order.</summary>
+    private static JToken Normalize(string json)
     {
-        if (!visited.Add(type))
-        {
-            return true;
-        }
+        var root = JToken.Parse(json);
+        root.SelectTokens("$..['$id']").ToList().ForEach(id => id.Parent!.Remove());
+        return root;
+    }
 
-        List<Type> parts = type.HasElementType ? [type.GetElementType()!] : [.. type.GenericTypeArguments];
-        for (Type? level = type.IsDefined(typeof(GenerateSerializerAttribute), inherit: false) ? type : null; level is not null; level = level.BaseType)
+    /// <summary>The fields that lead to further state: those of a marked class, and of a generic type, such as a list or a tuple.</summary>
+    /// <returns>Null if the binary format would silently leave out a public member of the type.</returns>
+    private static FieldInfo[]? PartsOf(Type type)
+    {
+        bool isMarked = type.IsDefined(typeof(GenerateSerializerAttribute), inherit: false);
+        List<FieldInfo> parts = [];
+        for (Type? level = type; level is not null && (isMarked || level.IsGenericType); level = level.BaseType)
         {
-            foreach (FieldInfo field in level.GetFields(OwnMembers).Where(field => !field.IsDefined(typeof(NonSerializedAttribute))))
+            FieldInfo[] fields = Array.FindAll(level.GetFields(OwnMembers), field => !field.IsDefined(typeof(NonSerializedAttribute)));
+            if (isMarked && LosesMembers(level, fields))
             {
-                PropertyInfo? property = Array.Find(level.GetProperties(OwnMembers), property => BackingFieldOf(property) == field);
-                if (field.IsDefined(typeof(IdAttribute)) || (property is not null && HasId(level, property)))
-                {
-                    parts.Add(field.FieldType);
-                }
-                else if (field.IsPublic || property?.GetMethod?.IsPublic == true)
-                {
-                    return false;
-                }
+                return null;
             }
+
+            parts.AddRange(fields.Where(field => !field.FieldType.IsPrimitive));
         }
 
-        return parts.TrueForAll(part => HasAllIds(part, visited));
+        return [.. parts];
+    }
+
+    private static bool LosesMembers(Type type, FieldInfo[] fields)
+    {
+        PropertyInfo[] properties = type.GetProperties(OwnMembers);
+
+        // A field without an id may hold the value of any hand-written property without an id. Indexers and computed properties have no value of their own.
+        bool hasOpenProperty = Array.Exists(properties, property => property is { CanWrite: true, GetMethod.IsPublic: true }
+            && property.GetIndexParameters().Length == 0 && BackingFieldOf(property) is null && !HasId(type, property));
+        bool isFramework = type.Namespace?.StartsWith("System.", StringComparison.Ordinal) is true;
+        return type.IsDefined(typeof(OmitDefaultMemberValuesAttribute)) || Array.Exists(fields, field => !field.IsDefined(typeof(IdAttribute))
+            && (Array.Find(properties, property => BackingFieldOf(property) == field) is { } owner
+                ? owner.GetMethod?.IsPublic is true && !HasId(type, owner) : field.IsPublic || (hasOpenProperty && !isFramework)));
     }
 
     /// <summary>Orleans numbers the parameters of a record by itself, and all public properties on request.</summary>
@@ -89,6 +107,33 @@ internal sealed class RoundTripSerializer(Serializer binary, JsonSerializerSetti
                 && type.GetConstructors().Any(constructor => constructor.GetParameters().Any(parameter => parameter.Name == property.Name)))));
 
     private static FieldInfo? BackingFieldOf(PropertyInfo property) => property.DeclaringType!.GetField($"<{property.Name}>k__BackingField", OwnMembers);
+
+    /// <summary>Checks the objects and not their declared types, because a member may hold any derived class.</summary>
+    private bool HasAllIds(object? state)
+    {
+        HashSet<object> visited = new(ReferenceEqualityComparer.Instance);
+        Stack<object?> pending = new([state]);
+        while (pending.TryPop(out object? value))
+        {
+            if (value is null or string || !visited.Add(value))
+            {
+                continue;
+            }
+
+            if (_parts.GetOrAdd(value.GetType(), PartsOf) is not { } fields)
+            {
+                return false;
+            }
+
+            bool hasElements = value.GetType().GetElementType() is { IsPrimitive: false };
+            foreach (object? part in hasElements ? ((Array)value).Cast<object?>() : fields.Select(field => field.GetValue(value)))
+            {
+                pending.Push(part);
+            }
+        }
+
+        return true;
+    }
 
     /// <returns>Null if Orleans has no serializer for a part of the state.</returns>
     private BinaryData? TrySerializeBinary<T>(T? input)

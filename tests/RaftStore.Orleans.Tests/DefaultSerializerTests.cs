@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Hosting;
 using Orleans.Storage;
 
@@ -54,6 +55,34 @@ public sealed class DefaultSerializerTests(Stores stores) : IDisposable
         HalfMarkedProduct read = Assert.Single(await RoundTripAsync<HalfMarkedProduct[]>([written]));
 
         Assert.Equal((0, 2), (read.Stock, read.Sell()));
+    }
+
+    [Fact]
+    public async Task State_MemberWithoutAnIdBehindABaseType_IsKept()
+    {
+        MarkedProduct written = new() { Extra = new Dictionary<int, object> { [1] = new HalfMarkedProduct { Stock = 3 } } };
+        List<object> list = [new HalfMarkedProduct { Stock = 3 }];
+
+        Assert.Equal(3, ((HalfMarkedProduct)(await RoundTripAsync(list, "list"))[0]).Stock);
+        Assert.Equal(3, ((HalfMarkedProduct)((Dictionary<int, object>)(await RoundTripAsync(written)).Extra!)[1]).Stock);
+    }
+
+    [Fact]
+    public async Task State_HandWrittenPropertyOrOmittedDefault_IsKept()
+    {
+        Assert.Equal(3, (await RoundTripAsync(new ClampedProduct { Stock = 3 })).Stock);
+        Assert.Equal(0, (await RoundTripAsync(new SparseProduct { Stock = 0 }, "sparse")).Stock);
+    }
+
+    [Fact]
+    public async Task Write_JsonThatVariesHarmlessly_IsAccepted()
+    {
+        ConcurrentDictionary<string, PlainProduct> unordered = new(concurrencyLevel: 1, capacity: 5000);
+        Assert.All(Enumerable.Range(0, 100), i => unordered.TryAdd($"key {i}", new PlainProduct { Stock = i }));
+        Delivery delivery = new(DateTime.UtcNow);
+
+        Assert.Equal(99, (await RoundTripAsync(unordered))["key 99"].Stock);
+        Assert.Equal(delivery, await RoundTripAsync(delivery, "delivery"));
     }
 
     [Fact]
@@ -167,6 +196,34 @@ public sealed class HalfMarkedProduct
 
 [GenerateSerializer]
 public sealed record Order(int Count, Silos.ICounterGrain Counter);
+
+[GenerateSerializer]
+public sealed class ClampedProduct
+{
+    private int _stock;
+
+    [Id(0)]
+    public string? Name { get; set; }
+
+    public int Stock
+    {
+        get => _stock;
+        set => _stock = Math.Max(0, value);
+    }
+}
+
+[GenerateSerializer]
+[OmitDefaultMemberValues]
+public sealed class SparseProduct
+{
+    [Id(0)]
+    public int Stock { get; set; } = 10;
+}
+
+public sealed record Delivery(DateTime SentAt)
+{
+    public TimeSpan Age => DateTime.UtcNow - SentAt;
+}
 
 public sealed class PlainProduct
 {
