@@ -63,7 +63,7 @@ host_arch() { if [[ $(uname -m) =~ ^(aarch64|arm64)$ ]]; then echo arm64; else e
 native_dir() { if [[ $1 == "$(host_arch)" ]]; then echo "$BUILD_DIR/native"; else echo "$BUILD_DIR/native-$1"; fi; }
 
 # Builds quietly. The compiler takes a third less time if the runtime does not profile it.
-dotnet_build() { DOTNET_TieredPGO=0 DOTNET_EnableWriteXorExecute=0 dotnet build -v quiet -nologo "$@"; }
+dotnet_build() { DOTNET_TieredPGO=0 DOTNET_EnableWriteXorExecute=0 dotnet build -v "${BUILD_VERBOSITY:-quiet}" -nologo "$@"; }
 
 # Prints the failed tests of a TRX file, each with the start of its message and its first source line. CI systems often show only the end of a log.
 print_failed_tests() {
@@ -137,11 +137,12 @@ current_build() { (cd "$BUILD_DIR/current" && pwd -P); }
 # Runs a command under a lock that ends with this process. Without flock, a directory is the lock, and the pid in it shows
 # whether its owner is still alive.
 with_build_lock() {
+  local waiting="Waiting for another build in this checkout …"
   mkdir -p "$BUILD_DIR"
   if command -v flock >/dev/null 2>&1; then
     # A build leaves helper processes behind for the next one. They must not inherit the lock.
     (
-      flock 9
+      flock -n 9 || { say "$waiting" && flock 9; }
       "$@" 9>&-
     ) 9>"$BUILD_DIR/lock"
     return
@@ -153,6 +154,8 @@ with_build_lock() {
     if [[ -n $owner ]] && ! kill -0 "$owner" 2>/dev/null; then
       rm -rf "$BUILD_DIR/lock.d"
     else
+      [[ -z $waiting ]] || say "$waiting"
+      waiting=
       sleep 0.2
     fi
   done
@@ -170,6 +173,37 @@ quietly() {
   return 1
 }
 
+# Reports how far the build with log $1 is. A terminal gets one line that changes; a pipe gets a line every 10 s.
+# A background job ignores Ctrl-C, so this one ends when the script does.
+report_progress() {
+  local started=$SECONDS due=2 state
+  while sleep 0.5 && kill -0 "$$" 2>/dev/null; do
+    [[ -t 2 ]] || ((SECONDS - started >= due)) || continue
+    due=$((due + 10))
+    state=$(awk '
+      /^ +(Restored|All projects are up-to-date)/ { restored = 1 }
+      $2 == "->" && !seen[$1]++ { count++; last = $1 }
+      END { print count ? "projects compiled: " count " (last: " last ")" : restored ? "compiling" : "restoring packages" }' "$1")
+    if [[ -t 2 ]]; then
+      printf '\r\033[K%4d s  %s' $((SECONDS - started)) "$state"
+    else
+      printf '%4d s  %s\n' $((SECONDS - started)) "$state"
+    fi
+  done
+}
+
+# Runs dotnet_build with the arguments $2..., writes its output to file $1, and reports its progress.
+build_with_progress() {
+  local code=0 reporter
+  : >"$1"
+  report_progress "$1" >&2 &
+  reporter=$!
+  BUILD_VERBOSITY=minimal dotnet_build "${@:2}" >"$1" 2>&1 || code=$?
+  { kill "$reporter" && wait "$reporter"; } 2>/dev/null || true
+  [[ ! -t 2 ]] || printf '\r\033[K' >&2
+  return "$code"
+}
+
 # Builds into a new directory and then points "current" at it, so that nodes running from an earlier build keep the files
 # that they may still load.
 build_product_locked() {
@@ -181,7 +215,7 @@ build_product_locked() {
 
   [[ ! -e $BUILD_DIR/current ]] || why=" because its sources changed"
   say "Building RaftStore (Release)$why; this takes a minute or two …"
-  if ! dotnet_build "$REPO/RaftStore.Product.slnf" -c Release -clp:NoSummary >"$log" 2>&1; then
+  if ! build_with_progress "$log" "$REPO/RaftStore.Product.slnf" -c Release -clp:NoSummary; then
     cat "$log" >&2
     die "$WRAPPER_FAILED" "The build failed; its output is above and in $log."
   fi
