@@ -71,13 +71,13 @@ write_manuals() {
   mkdir -p "$share/man/man1"
   {
     printf '# NAME\n\nkvctl - read, write and manage a RaftStore cluster\n\n# SYNOPSIS\n\n**kvctl** *COMMAND* \\[*options*\\]\n\n# DESCRIPTION\n'
-    sed -E '1,/^<!--/d; s/^## Global options/# OPTIONS/; 0,/^## kvctl/s//# COMMANDS\n\n&/; s/^### /## /' "$REPO/docs/reference/kvctl.md"
+    sed -E '1,/^<!--/d; /^\|/d; s/^## (.*)/# \U\1/; s/^####? /## /' "$REPO/docs/reference/kvctl.md"
     printf '\n# SEE ALSO\n\n**raftstore**(1)\n'
   } | write_manual kvctl
   {
     printf '# NAME\n\nraftstore - run a node of a replicated key-value store\n\n# SYNOPSIS\n\n**raftstore** \\[*options*\\]\n\n'
-    printf '**raftstore recover** --data *DIR* \\[*options*\\]\n\n# DESCRIPTION\n\n%s\n\n# OPTIONS\n\n' "$("$host/raftstore" --help | sed -n '2s/^ *//p')"
-    sed -n '/^A DURATION/,$p' "$REPO/docs/reference/flags.md"
+    printf '**raftstore recover** --data *DIR* \\[*options*\\]\n\n# DESCRIPTION\n'
+    sed -E '1,/^<!--/d; s/^## (.*)/# \U\1/; s/^### /## /' "$REPO/docs/reference/flags.md"
     printf '\n# RECOVER\n\n'
     "$host/raftstore" recover --help | sed -nE '2s/^ *//p; /^  --version/d; s/^  (--[a-z-]+)( <([A-Z]+)>)?  +/\n## \1 \3\n\n/p'
     printf '\n' && cat "$REPO/deploy/man/raftstore-footer.md"

@@ -1,3 +1,4 @@
+using System.CommandLine.Help;
 using RaftStore.Kvctl.Admin;
 using RaftStore.Kvctl.Auth;
 using RaftStore.Kvctl.Backups;
@@ -6,6 +7,7 @@ using RaftStore.Kvctl.Chaos;
 using RaftStore.Kvctl.Check;
 using RaftStore.Kvctl.Contexts;
 using RaftStore.Kvctl.Doctor;
+using RaftStore.Kvctl.Help;
 using RaftStore.Kvctl.History;
 using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Leases;
@@ -26,51 +28,28 @@ internal static class CommandRunner
     /// <summary>How long an interrupted command may take to clean up. For example, <c>kvctl check</c> needs time to restart the nodes that it killed.</summary>
     private static readonly TimeSpan TerminationTimeout = TimeSpan.FromMinutes(1);
 
-    /// <summary>Builds the command tree. <c>kvctl --help</c> lists the commands in this order.</summary>
-    public static RootCommand CreateRoot(CommandIo io) => new KvctlRootCommand(io)
+    /// <summary>Builds the command tree. <c>kvctl --help</c> lists the groups and their commands in this order.</summary>
+    public static KvctlRootCommand CreateRoot(CommandIo io) => new(io)
     {
-        PutCommand.Create(),
-        GetCommand.Create(),
-        DelCommand.Create(),
-        ListCommand.Create(),
-        HistoryCommand.Create(),
-        LogCommand.Create(),
-        DiffCommand.Create(),
-        RevertCommand.Create(),
-        TxnCommand.Create(),
-        WatchCommand.Create(),
-        LeaseCommand.Create(),
-        LockCommand.Create(),
-        LockCommand.CreateElect(),
-        CompactCommand.Create(),
-        StatusCommand.Create(),
-        TopCommand.Create(),
-        DoctorCommand.Create(),
-        DebugCommand.Create(),
-        ExportCommand.Create(),
-        ImportCommand.Create(),
-        MirrorCommand.Create(),
-        CompletionCommand.Create(),
-        ContextCommand.Create(),
-        AuthCommand.CreateLogin(),
-        AuthCommand.CreateLogout(),
-        AuthCommand.Create(),
-        UserCommand.Create(),
-        RoleCommand.Create(),
-        TokenCommand.Create(),
-        TlsCommand.Create(),
-        SnapshotCommand.Create(),
-        BackupCommand.Create(),
-        MemberCommand.Create(),
-        MemberCommand.CreateTransfer(),
-        SettingsCommand.Create(),
-        QuotaCommand.Create(),
-        UpgradeCommand.Create(),
-        ClusterCommand.Create(RunAsync),
-        ChaosCommand.Create(),
-        BenchCommand.Create(),
-        SimCommand.Create(),
-        CheckCommand.Create(),
+        { "Keys", PutCommand.Create(), GetCommand.Create(), DelCommand.Create(), ListCommand.Create(), WatchCommand.Create(), TxnCommand.Create() },
+        { "History and undo", HistoryCommand.Create(), LogCommand.Create(), DiffCommand.Create(), RevertCommand.Create(), CompactCommand.Create() },
+        { "Leases and locks", LeaseCommand.Create(), LockCommand.Create(), LockCommand.CreateElect() },
+        {
+            "Cluster",
+            StatusCommand.Create(), TopCommand.Create(), DoctorCommand.Create(), MemberCommand.Create(), MemberCommand.CreateTransfer(),
+            SettingsCommand.Create(), QuotaCommand.Create(), UpgradeCommand.Create(), DebugCommand.Create()
+        },
+        { "Backup and migration", SnapshotCommand.Create(), BackupCommand.Create(), ExportCommand.Create(), ImportCommand.Create(), MirrorCommand.Create() },
+        {
+            "Security",
+            AuthCommand.CreateLogin(), AuthCommand.CreateLogout(), AuthCommand.Create(), UserCommand.Create(), RoleCommand.Create(), TokenCommand.Create(),
+            TlsCommand.Create()
+        },
+        {
+            "Local cluster and tests",
+            ClusterCommand.Create(RunAsync), ChaosCommand.Create(), BenchCommand.Create(), CheckCommand.Create(), SimCommand.Create()
+        },
+        { "kvctl itself", ContextCommand.Create(), CompletionCommand.Create(), CommandHelp.CreateOptions() },
     };
 
     /// <summary>Runs a command line and returns the exit code (see <see cref="ExitCode"/>).</summary>
@@ -93,7 +72,7 @@ internal static class CommandRunner
 
     private static async Task<int> ParseAndRunAsync(string[] args, CommandIo io, CancellationToken cancellationToken)
     {
-        RootCommand root = CreateRoot(io);
+        KvctlRootCommand root = CreateRoot(io);
         if (args is [CompletionCommand.Directive, var typed])
         {
             CompletionCommand.Suggest(root, typed, io);
@@ -113,6 +92,12 @@ internal static class CommandRunner
             io.Note(problem);
             io.Say($"Try: {(ParseErrors.IsBeforeCommand(parsed) ? "kvctl" : parsed.CommandResult.Command.FullName())} --help");
             return ExitCode.Usage;
+        }
+
+        if (parsed.Action is HelpAction)
+        {
+            CommandHelp.Write(parsed.CommandResult.Command, io);
+            return ExitCode.Ok;
         }
 
         using var output = new StreamWriter(io.Output, new UTF8Encoding(false), leaveOpen: true);

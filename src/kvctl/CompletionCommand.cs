@@ -38,8 +38,7 @@ internal static class CompletionCommand
         shell.AcceptOnlyFromAmong("bash", "zsh", "fish");
         var command = new Command(
             "completion",
-            "Prints a script that makes Tab complete the commands and options of kvctl. For bash, add this line to ~/.bashrc:\n\n"
-            + "  source <(kvctl completion bash)")
+            "Prints a shell script that makes Tab complete kvctl's commands.")
         { shell };
         command.SetAction(isWrite: false, (session, _) =>
         {

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text;
+using RaftStore.Kvctl.Help;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 
@@ -14,7 +15,7 @@ public sealed class ReferenceTests
     public void ReferencePage_CommandTree_IsCurrent()
     {
         string path = Path.Combine(Repository.Root, "docs", "reference", "kvctl.md");
-        string expected = Render(CreateRoot());
+        string expected = Render(HelpTests.CreateRoot());
         if (Environment.GetEnvironmentVariable("RAFTSTORE_UPDATE_REFERENCE") == "1")
         {
             Directory.CreateDirectory(Path.GetDirectoryName(path)!);
@@ -24,65 +25,35 @@ public sealed class ReferenceTests
         Assert.True(expected == File.ReadAllText(path).ReplaceLineEndings("\n"), $"{path} is out of date. Run this test with RAFTSTORE_UPDATE_REFERENCE=1.");
     }
 
-    [Fact]
-    public void EveryCommandAndOption_HasADescription() =>
-        Assert.All(Descendants(CreateRoot()), command => Assert.All<Symbol>(
-            [command, .. command.Arguments, .. command.Options], symbol => Assert.False(string.IsNullOrEmpty(symbol.Description), symbol.Name)));
-
-    private static RootCommand CreateRoot() => CommandRunner.CreateRoot(new CommandIo { Input = Stream.Null, Output = Stream.Null, Error = TextWriter.Null });
-
-    private static IEnumerable<Command> Descendants(Command command) =>
-        command.Subcommands.Where(child => !child.Hidden).SelectMany(child => Descendants(child).Prepend(child));
-
-    private static string Render(RootCommand root)
+    private static string Render(KvctlRootCommand root)
     {
-        var page = new StringBuilder("# kvctl\n\n<!-- Generated from the command tree by tests/Kvctl.Tests/ReferenceTests.cs. Do not edit. -->\n\n");
-        page.Append(Paragraphs(root.Description!));
-        page.Append(TextFormat.Wrap(
-            "Commands: " + string.Join(", ", root.Subcommands.Select(child => $"[{child.Name}](#kvctl-{child.Name})")) + ".", LineWidth));
-        page.Append("\n\n## Global options\n\n").Append(Parameters(root));
-        foreach (Command command in Descendants(root))
+        var page = new StringBuilder("# kvctl commands\n\n<!-- Generated from the command tree by tests/Kvctl.Tests/ReferenceTests.cs. Do not edit. -->\n\n");
+        page.Append(Paragraphs(root.Description!)).Append("| group | commands |\n| --- | --- |\n");
+        page.AppendJoin("", root.Groups.Select(group =>
+            $"| {group.Title} | {string.Join(", ", group.Commands.Select(command => $"[{command.Name}](#kvctl-{command.Name})"))} |\n"));
+        page.Append("| All commands | [global options](#global-options), [exit codes](#exit-codes) |\n\n");
+        foreach ((string title, Command[] commands) in root.Groups)
         {
-            page.Append(command.Parents.Contains(root) ? "## " : "### ").Append(command.FullName()).Append("\n\n");
-            if (command.Action is not null)
+            page.Append("## ").Append(title).Append("\n\n");
+            foreach (Command command in commands.SelectMany(HelpTests.WithDescendants))
             {
-                string[] usage = [command.FullName(), .. command.Arguments.Select(Usage), command.Options.Count > 0 ? "[options]" : ""];
-                page.Append("    ").Append(string.Join(' ', usage).TrimEnd()).Append("\n\n");
+                page.Append(command.Parents.Contains(root) ? "### " : "#### ").Append(command.FullName()).Append("\n\n");
+                page.Append(command.Action is null ? "" : $"```text\n{CommandHelp.Usages(command).First()}\n```\n\n");
+                page.Append(Paragraphs(command.Description!));
+                page.Append(command.Aliases.Count > 0 ? $"Aliases: `{string.Join("`, `", command.Aliases)}`.\n\n" : "");
+                page.Append(Examples.Of(command) is { Length: > 0 } examples ? $"```bash\n{examples}\n```\n\n" : "");
+                page.Append(Items([.. CommandHelp.Arguments(command), .. CommandHelp.Options(command)]));
             }
-
-            page.Append(Paragraphs(command.Description!));
-            page.Append(command.Aliases.Count > 0 ? $"Aliases: `{string.Join("`, `", command.Aliases)}`.\n\n" : "").Append(Parameters(command));
         }
 
-        return page.ToString().TrimEnd() + "\n";
+        return page.Append("## Global options\n\n").Append(Items([.. CommandHelp.Options(root)]))
+            .Append(HelpMarkdown.ExitCodes(CommandHelp.ExitCodes)).ToString();
     }
 
-    /// <summary>A paragraph that is indented or has several lines is an example, and becomes a code block.</summary>
+    /// <summary>A paragraph that has several lines is an example, and becomes a code block.</summary>
     private static string Paragraphs(string text) => string.Concat(text.ReplaceLineEndings("\n").Split("\n\n").Select(paragraph =>
-        (paragraph.StartsWith(' ') || paragraph.Contains('\n') ? $"```text\n{paragraph}\n```" : TextFormat.Wrap(Escaped(paragraph), LineWidth)) + "\n\n"));
+        (paragraph.Contains('\n') ? $"```text\n{paragraph}\n```" : TextFormat.Wrap(HelpMarkdown.Inline(paragraph), LineWidth)) + "\n\n"));
 
-    private static string Parameters(Command command)
-    {
-        string[] items =
-        [
-            .. command.Arguments.Select(argument => Item(argument.Name, argument.Description, argument.HasDefaultValue ? argument.GetDefaultValue() : null)),
-            .. command.Options.Where(option => !option.Hidden && option.Action is null).Select(option => Item(
-                string.Join(", ", [option.Name, .. option.Aliases]) + (option.ValueType == typeof(bool) ? "" : " " + (option.HelpName ?? "VALUE")),
-                (option.Required ? "Required. " : "") + option.Description,
-                option.HasDefaultValue ? option.GetDefaultValue() : null)),
-        ];
-        return items.Length == 0 ? "" : string.Concat(items) + "\n";
-    }
-
-    private static string Item(string name, string? description, object? defaultValue) => TextFormat.Wrap(
-        $"- `{name}`: {Escaped(description!)}{(defaultValue is null or "" or bool ? "" : $" Default: `{defaultValue}`.")}", LineWidth - 2)
-        .Replace("\n", "\n  ") + "\n";
-
-    private static string Usage(Argument argument)
-    {
-        string name = argument.Name + (argument.Arity.MaximumNumberOfValues > 1 ? "…" : "");
-        return argument.Arity.MinimumNumberOfValues == 0 ? $"[{name}]" : name;
-    }
-
-    private static string Escaped(string text) => text.Replace("*", "\\*").Replace("<", "\\<");
+    private static string Items((string Name, string Text)[] items) => items.Length == 0 ? "" : string.Concat(items.Select(item =>
+        TextFormat.Wrap($"- `{item.Name}`: {HelpMarkdown.Inline(item.Text)}", LineWidth - 2).Replace("\n", "\n  ") + "\n")) + "\n";
 }

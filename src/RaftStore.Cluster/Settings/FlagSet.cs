@@ -7,11 +7,28 @@ namespace RaftStore.Cluster.Settings;
 /// <summary>A setting is invalid. The message is one line that names the setting and says what to do.</summary>
 public sealed class SettingsException(string message) : Exception(message);
 
+/// <summary>The sections of <c>--help</c> and of the reference page, in their order.</summary>
+internal enum FlagGroup
+{
+    Essentials,
+    Tls,
+    Addresses,
+    Joining,
+    Placement,
+    Backups,
+    Monitoring,
+    Storage,
+    Timeouts,
+    Overload,
+    Etcd,
+    Testing,
+}
+
 /// <summary>Describes a flag for the parser, the help and the reference page.</summary>
 /// <param name="Name">The flag without its dashes, which is also its key in <c>appsettings.json</c>.</param>
 /// <param name="Placeholder">The word that represents the flag's value in the help text; empty if the flag takes no value.</param>
 /// <param name="Range">The allowed values; empty if <paramref name="Description"/> already explains them.</param>
-internal sealed record FlagDefinition(string Name, string Placeholder, string Description, string Default, string Range = "")
+internal sealed record FlagDefinition(FlagGroup Group, string Name, string Placeholder, string Description, string Default, string Range = "")
 {
     /// <summary>True if the flag takes no value.</summary>
     public bool IsSwitch => Placeholder.Length == 0;
@@ -64,28 +81,28 @@ internal sealed class FlagSet
 
     /// <summary>Declares a text flag and returns its value; null if the flag was not given.</summary>
     /// <param name="shownDefault">Describes the default in the help.</param>
-    public string? Text(string name, string placeholder, string description, string shownDefault = "none") =>
-        Declare(new FlagDefinition(name, placeholder, description, shownDefault));
+    public string? Text(FlagGroup group, string name, string placeholder, string description, string shownDefault = "none") =>
+        Declare(new FlagDefinition(group, name, placeholder, description, shownDefault));
 
     /// <summary>Declares a text flag that defaults to empty. An empty value is allowed, so that a deployment template can pass the flag even when it has no
     /// value for it.</summary>
-    public string TextOrEmpty(string name, string placeholder, string description)
+    public string TextOrEmpty(FlagGroup group, string name, string placeholder, string description)
     {
-        _declared.Add(new FlagDefinition(name, placeholder, description, "none"));
+        _declared.Add(new FlagDefinition(group, name, placeholder, description, "none"));
         return _values.GetValueOrDefault(name).Text?.Trim() ?? "";
     }
 
     /// <summary>A comma-separated list without empty entries; empty if the flag was not given.</summary>
-    public ImmutableArray<string> List(string name, string placeholder, string description, string shownDefault = "none")
+    public ImmutableArray<string> List(FlagGroup group, string name, string placeholder, string description, string shownDefault = "none")
     {
-        string[] entries = Text(name, placeholder, description, shownDefault)?.Split(',', StringSplitOptions.TrimEntries) ?? [];
+        string[] entries = Text(group, name, placeholder, description, shownDefault)?.Split(',', StringSplitOptions.TrimEntries) ?? [];
         return entries.Contains("") ? throw Invalid(name, "has an empty entry: remove the extra comma.") : [.. entries];
     }
 
     /// <summary>The trimmed content of a file; null if the flag was not given.</summary>
-    public string? FileContent(string name, string description)
+    public string? FileContent(FlagGroup group, string name, string description)
     {
-        if (Text(name, "FILE", description) is not { } path)
+        if (Text(group, name, "FILE", description) is not { } path)
         {
             return null;
         }
@@ -101,7 +118,7 @@ internal sealed class FlagSet
     }
 
     /// <summary>A flag without a value, off by default.</summary>
-    public bool Switch(string name, string description) => Text(name, "", description, "off") switch
+    public bool Switch(FlagGroup group, string name, string description) => Text(group, name, "", description, "off") switch
     {
         // .NET configuration turns JSON Booleans into "True" and "False".
         null or "false" or "False" => false,
@@ -110,24 +127,24 @@ internal sealed class FlagSet
     };
 
     /// <summary>Declares a flag whose value is one of several words. The first choice is the default.</summary>
-    public string Choice(string name, string[] choices, string description)
+    public string Choice(FlagGroup group, string name, string[] choices, string description)
     {
-        string choice = Text(name, string.Join('|', choices), description, choices[0]) ?? choices[0];
+        string choice = Text(group, name, string.Join('|', choices), description, choices[0]) ?? choices[0];
         return choices.Contains(choice) ? choice : throw Invalid(name, $"must be {string.Join(" or ", choices)}.");
     }
 
     /// <summary>A version in the form major.minor.patch.</summary>
-    public Version Version(string name, Version fallback, string description)
+    public Version Version(FlagGroup group, string name, Version fallback, string description)
     {
-        string text = Text(name, "X.Y.Z", description, fallback.ToString()) ?? fallback.ToString();
+        string text = Text(group, name, "X.Y.Z", description, fallback.ToString()) ?? fallback.ToString();
         return System.Version.TryParse(text, out Version? version) && version is { Build: >= 0, Revision: < 0 }
             ? version : throw Invalid(name, $"must be three numbers, such as {fallback}.");
     }
 
     /// <summary>A duration in milliseconds, from <paramref name="min"/> to <paramref name="max"/>.</summary>
-    public int Duration(string name, int fallback, int min, int max, string description, string? shownDefault = null)
+    public int Duration(FlagGroup group, string name, int fallback, int min, int max, string description, string? shownDefault = null)
     {
-        if (Declare(name, "DURATION", description, (fallback, min, max), ApiDuration.Format, shownDefault) is not { } text)
+        if (Declare(group, name, "DURATION", description, (fallback, min, max), ApiDuration.Format, shownDefault) is not { } text)
         {
             return fallback;
         }
@@ -141,9 +158,9 @@ internal sealed class FlagSet
     }
 
     /// <summary>A size in bytes, from <paramref name="min"/> to <paramref name="max"/>.</summary>
-    public long Size(string name, long fallback, long min, long max, string description, string? shownDefault = null)
+    public long Size(FlagGroup group, string name, long fallback, long min, long max, string description, string? shownDefault = null)
     {
-        if (Declare(name, "SIZE", description, (fallback, min, max), ByteSizes.FormatSize, shownDefault) is not { } text)
+        if (Declare(group, name, "SIZE", description, (fallback, min, max), ByteSizes.FormatSize, shownDefault) is not { } text)
         {
             return fallback;
         }
@@ -157,9 +174,10 @@ internal sealed class FlagSet
     }
 
     /// <summary>A whole number from <paramref name="min"/> to <paramref name="max"/>.</summary>
-    public int Number(string name, int fallback, int min, int max, string description, string? shownDefault = null)
+    public int Number(FlagGroup group, string name, int fallback, int min, int max, string description, string? shownDefault = null)
     {
-        if (Declare(name, "NUMBER", description, (fallback, min, max), number => number.ToString(CultureInfo.InvariantCulture), shownDefault) is not { } text)
+        if (Declare(group, name, "NUMBER", description, (fallback, min, max), number => number.ToString(CultureInfo.InvariantCulture), shownDefault)
+            is not { } text)
         {
             return fallback;
         }
@@ -171,9 +189,10 @@ internal sealed class FlagSet
 
     /// <summary>Declares a numeric flag. A default of 0 is shown as "none".</summary>
     private string? Declare(
-        string name, string placeholder, string description, (long Default, long Min, long Max) values, Func<long, string> format, string? shownDefault) =>
+        FlagGroup group, string name, string placeholder, string description, (long Default, long Min, long Max) values, Func<long, string> format,
+        string? shownDefault) =>
         Declare(new FlagDefinition(
-            name, placeholder, description, shownDefault ?? (values.Default == 0 ? "none" : format(values.Default)),
+            group, name, placeholder, description, shownDefault ?? (values.Default == 0 ? "none" : format(values.Default)),
             $"{format(values.Min)} to {format(values.Max)}"));
 
     private string? Declare(FlagDefinition flag)

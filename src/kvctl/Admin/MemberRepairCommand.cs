@@ -22,7 +22,7 @@ internal static class MemberRepairCommand
                 + "which one is right.",
         };
         var command = new Command("repair",
-            "Replaces a quarantined member's state with the leader's, and waits until it serves again. Ctrl-C ends the wait, not the repair.")
+            "Replaces a quarantined member's state with the leader's. Waits until it serves again. Ctrl-C ends the wait, not the repair.")
         {
             member, trust,
         };

@@ -11,7 +11,8 @@ internal static class SettingsCommand
 
     public static Command Create()
     {
-        var command = new Command("settings", "Shows the cluster's settings, which are the same on every node. docs/http-api.md says what each means.");
+        var command = new Command("settings", "Shows or changes the cluster's settings. They are the same on every node. docs/reference/settings.md says what "
+            + "each means.");
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             Print(session, await session.Client.Maintenance.SettingsAsync(session.Consistency, cancellationToken));
@@ -20,7 +21,7 @@ internal static class SettingsCommand
 
         var changes = new Argument<string[]>("NAME=VALUE")
         {
-            Description = "A setting of docs/http-api.md and its new value: bytes as 1073741824 or 1GiB, times as 500ms, 10s, 5m or 1h.",
+            Description = "A setting of docs/reference/settings.md and its new value: bytes as 1073741824 or 1GiB, times as 500ms, 10s, 5m or 1h.",
             Arity = ArgumentArity.OneOrMore,
         };
         var set = new Command("set", "Changes one or more settings atomically, then shows them all.") { changes };

@@ -14,8 +14,8 @@ internal static class StatusCommand
 
     public static Command Create()
     {
-        var command = new Command("status", "Shows the role, zone, lag, version and health of every member, the memory use, and which zone's loss the "
-            + "cluster survives. A narrow terminal gets fewer columns; -o json has everything. Exits with 4 if there is no leader.");
+        var command = new Command("status", "Shows the members and their health. That includes their role, zone, lag and version, the memory use, and which "
+            + "zone's loss the cluster survives. A narrow terminal gets fewer columns; -o json has everything. Exits with 4 if there is no leader.");
         command.SetAction(isWrite: false, RunAsync);
         return command;
     }

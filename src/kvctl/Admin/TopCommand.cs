@@ -25,8 +25,8 @@ internal static class TopCommand
     {
         var interval = new DurationOption("--interval", "How often to poll the members, such as 500ms or 5s.", "1s");
         var count = new NumberOption<int>("--count", "Stop after this many tables. Default: run until you press Ctrl-C.") { Min = 1 };
-        var command = new Command("top", "Shows every member's load, and keeps it up to date until you press Ctrl-C: writes per second, how far it is behind "
-            + "the leader, how long its disk takes to sync the log, its resident memory, keys, and the size of their data. Below the "
+        var command = new Command("top", "Shows every member's load, live. It updates these figures until you press Ctrl-C: writes per second, how far it is "
+            + "behind the leader, how long its disk takes to sync the log, its resident memory, keys, and the size of their data. Below the "
             + "table, it names the clients whose requests wait in an overloaded member's fair queues.")
         {
             interval, count,

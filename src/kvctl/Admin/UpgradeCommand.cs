@@ -12,7 +12,7 @@ internal static class UpgradeCommand
         var finalize = new Command("finalize", "Enables the features of the new version, once every member runs it. This cannot be undone: older versions "
             + "can no longer run in this cluster. Exits with 3 if a member is down or not upgraded.");
         finalize.SetAction(isWrite: true, FinalizeAsync);
-        return new Command("upgrade", "Manages a rolling upgrade; see docs/upgrades.md. kvctl status shows the members' versions.") { finalize };
+        return new Command("upgrade", "Manages a rolling upgrade. See docs/upgrades.md. kvctl status shows the members' versions.") { finalize };
     }
 
     private static async Task<int> FinalizeAsync(Session session, CancellationToken cancellationToken)

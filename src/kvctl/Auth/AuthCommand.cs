@@ -18,7 +18,7 @@ internal static class AuthCommand
     public static Command CreateLogin()
     {
         var name = new Argument<string>("NAME") { Description = "Your user name." };
-        var command = new Command("login", "Exchanges your password for a token, which later commands use for 12 hours.") { name };
+        var command = new Command("login", "Logs in with a password. Exchanges it for a token, which later commands use for 12 hours.") { name };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             string user = session.Parsed.GetValue(name)!;

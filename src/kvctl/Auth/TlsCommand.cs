@@ -32,9 +32,9 @@ internal static class TlsCommand
         };
         Command init = CreateIssuing(
             "init", "A node's --name.",
-            "Creates a CA (ca.crt, ca.key) and two certificates for each node: NAME.crt for its clients, and NAME-peer.crt for the other nodes. Files "
-            + "that exist stay, so run it again for new nodes; to renew a certificate, delete it first and give --hosts again. Keep ca.key in a safe place: "
-            + "it can issue certificates that the whole cluster trusts.", (session, ca, directory, name, days) =>
+            "Creates a CA and certificates for nodes. The CA is ca.crt and ca.key. Each node gets NAME.crt for its clients, and NAME-peer.crt for the other "
+            + "nodes. Files that exist stay, so run it again for new nodes; to renew a certificate, delete it first and give --hosts again. Keep ca.key in a "
+            + "safe place: it can issue certificates that the whole cluster trusts.", (session, ca, directory, name, days) =>
             {
                 Issue(session, ca, Path.Combine(directory, name), name, [name, .. session.Parsed.GetValue(hosts)!.Split(',')], days, ServerAuth);
                 Issue(session, ca, Path.Combine(directory, name + "-peer"), name, [name], days, ServerAuth, ClientAuth);
@@ -45,7 +45,7 @@ internal static class TlsCommand
             init,
             CreateIssuing(
                 "client", "The user's name.",
-                "Issues client certificates (NAME.crt), signed by the CA that kvctl tls init created. No node can use them.",
+                "Issues client certificates (NAME.crt). They are signed by the CA that kvctl tls init created. No node can use them.",
                 (session, ca, directory, name, days) => Issue(session, ca, Path.Combine(directory, name), name, [], days, ClientAuth)),
         };
     }

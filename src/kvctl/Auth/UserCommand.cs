@@ -10,7 +10,7 @@ internal static class UserCommand
 {
     private const string NewPasswordVariable = "KVCTL_NEW_PASSWORD";
 
-    public static Command Create() => new("user", "Manages users, who authenticate with a password or a client certificate.")
+    public static Command Create() => new("user", "Manages users, who have a password or a client certificate.")
     {
         CreateList(),
         CreateAdd(),

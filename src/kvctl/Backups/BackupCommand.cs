@@ -15,7 +15,7 @@ internal sealed class BackupCommand
 
     private readonly ArchiveOptions _archive = new();
 
-    public static Command Create() => new("backup", "Lists, verifies or restores the automatic backups of nodes that run with --backup-to.")
+    public static Command Create() => new("backup", "Lists, verifies or restores automatic backups. Nodes take them if they run with --backup-to.")
     {
         new BackupCommand().CreateList(),
         new BackupCommand().CreateVerify(),
@@ -36,7 +36,7 @@ internal sealed class BackupCommand
 
     private Command CreateVerify()
     {
-        Command command = new("verify", "Reads every backup and all archived changes, and checks every byte. Exits with 6 if a needed file is missing or "
+        Command command = new("verify", "Checks every byte of all backups and archived changes. Exits with 6 if a needed file is missing or "
             + "damaged, or if the newest changes cannot be restored.") { _target };
         _archive.AddTo(command);
         command.SetAction(isWrite: false, (session, cancellationToken) =>
@@ -50,8 +50,8 @@ internal sealed class BackupCommand
         Option<string> time = new("--time") { Description = "Restore the store as of this time (2026-03-01T14:05:00Z) or age (10m).", HelpName = "TIME" };
         Option<string> backup = new("--backup") { Description = "Start from this full backup, even if it is not verified.", HelpName = "NAME" };
         Option<bool> inexact = new("--allow-inexact") { Description = "If the exact state is in doubt or after a gap, restore the nearest earlier one." };
-        Command command = new("restore", "Creates a new cluster of one member, with a new id, from a backup and the archived changes. By default, restores "
-            + "the newest archived revision.\n\nExample: kvctl backup restore s3://bucket/prod --revision 41 --data data/r1")
+        Command command = new("restore", "Creates a new cluster from a backup and the archived changes. It has one member and a new id. By default, restores "
+            + "the newest archived revision.")
         {
             _target, revision, time, backup, inexact,
         };

@@ -12,8 +12,8 @@ internal static class ChaosCommand
 
     public static Command Create() =>
         new("chaos",
-            "Injects faults into nodes that run with --enable-fault-injection, as scripts/cluster.sh starts them. A fault lasts until chaos heal or "
-            + "a restart of the node.")
+            "Injects network, disk and clock faults. The nodes must run with --enable-fault-injection, as scripts/cluster.sh starts them. A fault lasts until "
+            + "chaos heal or a restart of the node.")
         {
             CreatePartition(),
             CreateIsolate(),
@@ -33,7 +33,7 @@ internal static class ChaosCommand
             Description = "Nodes separated by commas, such as 1,2. A node in no group still reaches every other.",
             Arity = new ArgumentArity(2, 16)
         };
-        var command = new Command("partition", "Partitions the network between groups of nodes: kvctl chaos partition 1,2 3") { groups };
+        var command = new Command("partition", "Partitions the network between groups of nodes.") { groups };
         SetAction(command, (session, nodes, plan) =>
         {
             string[] words = session.Parsed.GetValue(groups)!;

@@ -40,7 +40,7 @@ internal static class CheckCommand
             HelpName = "URL,…",
         };
         var command = new Command("check",
-            "Checks that the cluster is linearizable: runs concurrent clients against all nodes, records every response, then looks for an order of the "
+            "Checks that the cluster is linearizable. Runs concurrent clients against all nodes, records every response, then looks for an order of the "
             + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ.")
         {
             duration, chaos, script, seed, clients, keys, rate, maxOperations, requestTimeout, report, keep, mirror,

@@ -15,8 +15,7 @@ internal static class DiffCommand
         var to = new MomentOption("--to", "The moment to compare it with. Default: now.");
         var keysOnly = new Option<bool>("--keys-only") { Description = "Print one line for each key: 'created', 'changed' or 'deleted', a tab and the key." };
         var summary = new Option<bool>("--summary") { Description = "Print only how many keys were created, changed and deleted." };
-        var command = new Command("diff", "Shows what differs between two moments, as a unified diff. A binary value or a very large change gets one line."
-            + "\n\nExample: kvctl diff config/ --from 10m")
+        var command = new Command("diff", "Shows what differs between two moments, as a unified diff. A binary value or a very large change gets one line.")
         {
             prefix, from, to, keysOnly, summary,
         };

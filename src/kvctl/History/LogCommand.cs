@@ -20,8 +20,7 @@ internal static class LogCommand
         var changes = new NumberOption<int>("--changes", "Name at most this many keys of each revision.", 5) { Max = ListOptions.MaxPageSize };
         var deletes = new NumberOption<int>("--min-deletes", "Show only the revisions that deleted at least this many keys.");
         var command = new Command("log", "Lists who changed what and when, newest first. Each revision has its number, its time in UTC, its author and its "
-            + "changes. A question mark follows a time that is in doubt. To undo revision 42, run kvctl revert PREFIX --to 41."
-            + "\n\nExample: kvctl log config/ --since 10m")
+            + "changes. A question mark follows a time that is in doubt. To undo revision 42, run kvctl revert PREFIX --to 41.")
         {
             prefix, since, until, limit, changes, deletes,
         };

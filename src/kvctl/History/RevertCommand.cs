@@ -31,8 +31,8 @@ internal sealed class RevertCommand
     public static Command Create()
     {
         RevertCommand revert = new();
-        var command = new Command("revert", "Puts a prefix back as it was, in one new revision. Shows what it will do, and asks. Keys with a lease are left "
-            + "alone. Exits with 1 if you decline, and with 3 if the prefix changed after the preview.\n\nExample: kvctl revert config/ --to 10m")
+        var command = new Command("revert", "Undoes changes to a prefix. Puts it back as it was, in one new revision. Shows what it will do, and asks. Keys "
+            + "with a lease are left alone. Exits with 1 if you decline, and with 3 if the prefix changed after the preview.")
         {
             revert._prefix, revert._to, revert._dryRun, revert._yes, revert._fromBackup,
         };

@@ -15,7 +15,7 @@ internal static class WatchCommand
             "--from-revision", "Begin with the changes of this revision, or with those after this age (10m) or time. Default: the next ones.", "--at");
         var command = new Command(
             "watch",
-            "Prints every change of a key, or of all keys with a prefix, until you press Ctrl-C. Each line is the revision, 'put', 'delete' or 'expire', the "
+            "Prints every change of a key or a prefix, until you press Ctrl-C. Each line is the revision, 'put', 'delete' or 'expire', the "
             + "key and the new value. If a node dies, it continues on another one and misses nothing.")
         {
             key, prefix, from,

@@ -8,7 +8,7 @@ namespace RaftStore.Kvctl.Leases;
 internal static class LeaseCommand
 {
     public static Command Create() =>
-        new("lease", "Manages leases. A lease's keys are deleted when it expires. Attach a key with put --lease, or give it its own lease with put --ttl.")
+        new("lease", "Manages leases, whose keys are deleted when they expire. Attach a key with put --lease, or give it its own lease with put --ttl.")
         {
             CreateGrant(),
             CreateKeepAlive(),

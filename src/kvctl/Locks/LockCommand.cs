@@ -25,11 +25,10 @@ internal static class LockCommand
         (DurationOption ttl, DurationOption wait) = CreateOptions();
         var command = new Command(
             "lock",
-            "Waits for a lock and holds it while COMMAND runs, or until you press Ctrl-C. Returns COMMAND's exit code, or 127 if it "
-            + "cannot be run. After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it terminates COMMAND and returns 1. "
+            "Holds a lock while a command runs. Waits for the lock and holds it until COMMAND ends, or until you press Ctrl-C. Returns COMMAND's exit code, or "
+            + "127 if it cannot be run. After Ctrl-C it keeps the lock until COMMAND has cleaned up. If the lock is lost, it terminates COMMAND and returns 1. "
             + "COMMAND gets the fencing token in RAFTSTORE_FENCE. Its writes through kvctl are refused once the lock is lost; other "
-            + "clients can send the variable as the header RaftStore-Fence. This also protects against a COMMAND that outlives a killed kvctl."
-            + "\n\nExample: kvctl lock backup -- ./backup.sh")
+            + "clients can send the variable as the header RaftStore-Fence. This also protects against a COMMAND that outlives a killed kvctl.")
         {
             name, program, ttl, wait,
         };
@@ -50,7 +49,7 @@ internal static class LockCommand
         (DurationOption ttl, DurationOption wait) = CreateOptions();
         var command = new Command(
             "elect",
-            "Campaigns in an election. Once elected, it writes VALUE to the key NAME, and stays elected until you press Ctrl-C. Others can read or "
+            "Campaigns in a leader election. Once elected, it writes VALUE to the key NAME, and stays elected until you press Ctrl-C. Others can read or "
             + "watch the key; it is deleted when there is no leader.")
         {
             name, value, ttl, wait,

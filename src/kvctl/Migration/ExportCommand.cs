@@ -24,9 +24,8 @@ internal static class ExportCommand
         MomentOption at = SharedOptions.At("Export the keys");
         var command = new Command(
             "export",
-            "Writes keys and values to standard output, all as of one revision. kvctl import reads them, also into another cluster. "
-            + "Leases and old versions are left out; for a full backup, see snapshot save.\n\n"
-            + "Example: kvctl export config/web/ --format json > appsettings.json")
+            "Exports keys and values as JSON. Writes them to standard output, all as of one revision. kvctl import reads them, also into another cluster. "
+            + "Leases and old versions are left out; for a full backup, see snapshot save.")
         { prefix, format, at };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {

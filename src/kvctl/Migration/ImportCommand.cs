@@ -7,11 +7,10 @@ namespace RaftStore.Kvctl.Migration;
 internal static class ImportCommand
 {
     private const string Description =
-        "Writes the keys and values of a file. Existing keys are replaced; others stay, unless you give --prune. A malformed file changes nothing. Up to 128 "
-        + "changes and 4 MiB are applied atomically, as one revision. If a larger import stops halfway, run it again.\n\n"
+        "Imports keys and values from a file or a running etcd. Existing keys are replaced; others stay, unless you give --prune. A malformed file changes "
+        + "nothing. Up to 128 changes and 4 MiB are applied atomically, as one revision. If a larger import stops halfway, run it again.\n\n"
         + "An import of ndjson into a store without keys, and every import from etcd, first raises the revision and compacts all history, so that migrated "
-        + "clients read everything again. A file does not do that if the history has deleted keys where the file's keys go.\n\n"
-        + "Example: kvctl import appsettings.json --format json --prefix config/web/ --prune --dry-run";
+        + "clients read everything again. A file does not do that if the history has deleted keys where the file's keys go.";
 
     public static Command Create()
     {

@@ -40,8 +40,9 @@ internal sealed class MirrorCommand
         var metrics = new Option<string?>("--metrics-listen") { Description = "Serve the lag to Prometheus here, without TLS or login.", HelpName = "URL" };
         var command = new Command(
             "mirror",
-            "Follows a prefix from the cluster in --from into the cluster in --endpoints or --context, until you stop it. It keeps each transaction whole, "
-            + "resumes exactly after a crash, and prints its lag. Exits with 3 if it needs a decision, for example because somebody else wrote to the copy.")
+            "Keeps a copy of a prefix in another cluster. Follows it from the cluster in --from into the cluster in --endpoints or --context, until you stop "
+            + "it. It keeps each transaction whole, resumes exactly after a crash, and prints its lag. Exits with 3 if it needs a decision, for example "
+            + "because somebody else wrote to the copy.")
         { mirror._prefix, split, metrics, mirror.CreateStatus(), mirror.CreateVerify(), mirror.CreatePromote(), mirror.CreateReset() };
         foreach (Option option in mirror._source.All)
         {
@@ -235,8 +236,8 @@ internal sealed class MirrorCommand
     }
 
     private Command CreateReset() => Handle(
-        new Command("reset", "Allows the next mirror to replace the destination's keys with this prefix, from any source, and to delete the keys that its "
-            + "source lacks. Use it for a destination that has keys already, has diverged, or was promoted. It stops a running mirror."),
+        new Command("reset", "Lets a mirror start over. The next mirror may replace the destination's keys with this prefix, from any source, and delete the "
+            + "keys that its source lacks. Use it for a destination that has keys already, has diverged, or was promoted. It stops a running mirror."),
         async (session, _, destination, cancellationToken) =>
         {
             MirrorCheckpoint reset = await MirrorCutover.ResetAsync(destination, cancellationToken);

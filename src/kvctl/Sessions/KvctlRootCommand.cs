@@ -8,9 +8,7 @@ namespace RaftStore.Kvctl.Sessions;
 internal sealed class KvctlRootCommand : RootCommand
 {
     public KvctlRootCommand(CommandIo io)
-        : base("Reads, writes and manages a RaftStore cluster.\n\n"
-            + "Exit codes: 0 ok, 1 not found, 2 wrong usage, 3 condition failed, 4 unavailable and not applied, 5 a write may have been applied, "
-            + "6 a check failed, 7 not logged in or not permitted")
+        : base("Reads, writes and manages a RaftStore cluster.")
     {
         Io = io;
         Directives.Clear();
@@ -26,6 +24,16 @@ internal sealed class KvctlRootCommand : RootCommand
     public CommandIo Io { get; }
 
     public GlobalOptions GlobalOptions { get; } = new();
+
+    /// <summary>The commands, as the help lists them.</summary>
+    public List<(string Title, Command[] Commands)> Groups { get; } = [];
+
+    /// <summary>Adds a group of commands.</summary>
+    public void Add(string title, params Command[] commands)
+    {
+        Groups.Add((title, commands));
+        Array.ForEach(commands, Subcommands.Add);
+    }
 }
 
 /// <summary>Connects commands to sessions.</summary>

@@ -23,7 +23,7 @@ internal static class SimCommand
         { Description = "Runs this many seeds on all cores and lists those that violated an invariant.", HelpName = "N" };
         var first = new Option<string?>("--first") { Description = "The first seed of --seeds. Default: 1", HelpName = "F" };
         var command = new Command("sim",
-            "Simulates a cluster with failing disks, networks and processes, and checks its invariants after every step. Needs no running node and writes no "
+            "Simulates a cluster with failing disks, networks and processes. Checks its invariants after every step. Needs no running node and writes no "
             + "file. Exits with 6 if an invariant was violated, or if 1000 or more seeds missed a coverage point.")
         {
             seed, seeds, first,

@@ -13,7 +13,7 @@ internal static class SnapshotCommand
     private const string DefaultPeer = "127.0.0.1:7500";
 
     public static Command Create() =>
-        new("snapshot", "Backs up the whole store to a file, checks that file, or starts a new cluster from it.")
+        new("snapshot", "Saves the whole store to a file, or restores it from one.")
         {
             CreateSave(),
             CreateInspect(),
@@ -71,7 +71,7 @@ internal static class SnapshotCommand
     {
         Argument<string> file = File(Kinds);
         var command = new Command("restore",
-            "Creates a new cluster of one member, with a new id, from a snapshot. No running node is needed. Then start it: raftstore --name NAME "
+            "Creates a new cluster from a snapshot. It has one member and a new id. No running node is needed. Then start it: raftstore --name NAME "
             + "--data DIR") { file };
         Func<ParseResult, RestoreTarget> target = AddRestoreOptions(command);
         Option<bool> skipsHash = AddSkipHashCheck(command);

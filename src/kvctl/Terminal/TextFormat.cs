@@ -1,3 +1,5 @@
+using RaftStore.Cluster.Settings;
+
 namespace RaftStore.Kvctl.Terminal;
 
 /// <summary>Word wrapping and plurals.</summary>
@@ -11,24 +13,5 @@ internal static class TextFormat
         ? text : $"'{text.Replace("'", "'\\''", StringComparison.Ordinal)}'";
 
     /// <summary>Breaks lines so that they fit a width. A word that is longer than the width stays whole.</summary>
-    public static string Wrap(string text, int width) => string.Join('\n', text.Split('\n').Select(line => WrapLine(line, width)));
-
-    private static string WrapLine(string line, int width)
-    {
-        if (line.Length <= width)
-        {
-            return line;
-        }
-
-        var wrapped = new StringBuilder();
-        int used = 0;
-        foreach (string word in line.Split(' '))
-        {
-            bool isNewLine = used > 0 && used + 1 + word.Length > width;
-            wrapped.Append(used == 0 ? "" : isNewLine ? "\n" : " ").Append(word);
-            used = isNewLine || used == 0 ? word.Length : used + 1 + word.Length;
-        }
-
-        return wrapped.ToString();
-    }
+    public static string Wrap(string text, int width) => HelpWriter.Wrap(text, width);
 }

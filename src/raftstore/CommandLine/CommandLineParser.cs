@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Help;
 using System.CommandLine.Parsing;
 using RaftStore.Cluster.Settings;
 
@@ -7,39 +8,15 @@ namespace RaftStore.Daemon.CommandLine;
 /// <summary>Parses the command line into name-value pairs. <see cref="SettingsLoader"/> interprets the values.</summary>
 internal sealed class CommandLineParser
 {
-    /// <summary>Maps etcd's flags to the corresponding flags of this program.</summary>
-    private static readonly Dictionary<string, string> EtcdFlags = new(StringComparer.Ordinal)
-    {
-        ["--data-dir"] = "--data",
-        ["--initial-cluster"] = "--cluster",
-        ["--initial-cluster-state"] = "--join",
-        ["--listen-client-urls"] = "--listen",
-        ["--listen-peer-urls"] = "--peer-listen",
-        ["--advertise-client-urls"] = "--advertise",
-        ["--initial-advertise-peer-urls"] = "--peer-advertise",
-        ["--discovery-srv"] = "--discover",
-        ["--election-timeout"] = "--election-timeout-min",
-        ["--quota-backend-bytes"] = "--quota",
-        ["--experimental-watch-progress-notify-interval"] = "--etcd-progress-interval",
-    };
-
-    private readonly RootCommand _root;
+    private readonly RootCommand _root = [];
     private readonly List<Option> _options = [];
 
     /// <summary>Creates an option for each flag in <see cref="FlagSet.All"/>.</summary>
     public CommandLineParser()
     {
-        _root = new RootCommand(
-            "Runs one node of a RaftStore cluster, a replicated key-value store with an HTTP API. You can give each setting as a flag, as an environment "
-            + "variable (RAFTSTORE_PEER_LISTEN for --peer-listen), or in the file appsettings.json next to the program (\"peer-listen\"). Flags override the "
-            + "environment, which overrides the file. A DURATION is a whole number with ms, s, m or h. Exit codes: 0 stopped normally, 2 bad setting or port "
-            + "in use, 3 data directory refused, 4 a write to disk failed, 5 out of memory or a broken invariant. If a majority of a cluster is lost for "
-            + "good, see raftstore recover --help.");
         foreach (FlagDefinition flag in FlagSet.All)
         {
-            _options.Add(flag.IsSwitch
-                ? new Option<bool>("--" + flag.Name) { Description = flag.Help }
-                : new Option<string>("--" + flag.Name) { Description = flag.Help, HelpName = flag.Placeholder });
+            _options.Add(flag.IsSwitch ? new Option<bool>("--" + flag.Name) : new Option<string>("--" + flag.Name) { HelpName = flag.Placeholder });
         }
 
         _options.ForEach(_root.Add);
@@ -58,8 +35,7 @@ internal sealed class CommandLineParser
         if (result.UnmatchedTokens is [var unknown, ..])
         {
             throw new SettingsException(unknown.StartsWith('-')
-                ? $"'{unknown}' is not a setting{(EtcdFlags.TryGetValue(unknown.Split('=')[0], out string? meant) ? $"; did you mean {meant}?" : ".")} "
-                    + $"raftstore --help lists them."
+                ? EtcdSettings.Unknown(unknown)
                 : $"'{unknown}' does not follow a flag: settings are --NAME VALUE, and lists use commas. raftstore --help lists the settings.");
         }
 
@@ -71,6 +47,12 @@ internal sealed class CommandLineParser
                 OptionResult { Tokens.Count: > 1, Option: var option } => $"{option.Name} is given twice. Leave one out.",
                 _ => error.Message.ReplaceLineEndings(" "),
             });
+        }
+
+        if (result.Action is HelpAction)
+        {
+            output.Write(ServerHelp.Text(Console.IsOutputRedirected ? 0 : Console.WindowWidth));
+            return true;
         }
 
         if (result.Action is not null)

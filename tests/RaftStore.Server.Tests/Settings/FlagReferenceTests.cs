@@ -7,11 +7,14 @@ namespace RaftStore.Server.Tests.Settings;
 /// <summary>Keeps <c>docs/reference/flags.md</c> current. With <c>RAFTSTORE_UPDATE_REFERENCE=1</c> the test rewrites the page.</summary>
 public sealed class FlagReferenceTests
 {
+    private const int LineWidth = 160;
+
     private const string Introduction = """
-        # Flags of `raftstore`
+        # Server flags
 
         <!-- Generated from ServerSettings.cs. To update it, run FlagReferenceTests with RAFTSTORE_UPDATE_REFERENCE=1. -->
 
+        `raftstore` runs one node of a cluster.
         Give a setting as a flag, as an environment variable, or as a key without the dashes in `appsettings.json` next to the program.
         Flags override the environment, which overrides the file. An [embedded server](../embedding.md) takes the same names in its options.
 
@@ -22,7 +25,9 @@ public sealed class FlagReferenceTests
     [Fact]
     public void Page_IsCurrent()
     {
-        string page = Introduction + string.Concat(FlagSet.All.Select(Describe));
+        string page = $"{Introduction}\n```bash\n{ServerHelp.Examples}\n```\n"
+            + string.Concat(ServerHelp.Groups.Select(group => $"\n## {group.Key}\n{string.Concat(group.Select(Describe))}"))
+            + "\n" + HelpMarkdown.ExitCodes(ServerHelp.ExitCodes);
         if (Environment.GetEnvironmentVariable("RAFTSTORE_UPDATE_REFERENCE") == "1")
         {
             File.WriteAllText(PagePath(), page);
@@ -35,11 +40,12 @@ public sealed class FlagReferenceTests
     {
         string?[] facts =
         [
-            $"Default: {flag.Default}",
+            $"Default: {HelpMarkdown.Inline(flag.Default)}",
             flag.Range.Length > 0 ? $"Range: {flag.Range}" : null,
             $"Environment: `{SettingSources.EnvironmentName(flag.Name)}`",
         ];
-        return $"\n## `{$"--{flag.Name} {flag.Placeholder}".TrimEnd()}`\n\n{flag.Description.Replace(". ", ".\n", StringComparison.Ordinal)}\n\n"
+        string sentences = HelpMarkdown.Inline(flag.Description).Replace(". ", ".\n", StringComparison.Ordinal);
+        return $"\n### `{$"--{flag.Name} {flag.Placeholder}".TrimEnd()}`\n\n{HelpWriter.Wrap(sentences, LineWidth)}\n\n"
             + string.Concat(facts.OfType<string>().Select(fact => $"- {fact}\n"));
     }
 

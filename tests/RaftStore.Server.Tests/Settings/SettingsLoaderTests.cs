@@ -177,6 +177,10 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--peer-listen 127.0.0.1", "--peer-listen '127.0.0.1'")]
     [InlineData("--initial-cluster n1=x:1", "'--initial-cluster' is not a setting; did you mean --cluster?")]
     [InlineData("--data-dir x", "did you mean --data?")]
+    [InlineData("--cert-file=x", "did you mean --tls-cert?")]
+    [InlineData("--auto-compaction-retention 1h", "kvctl settings set historyAge")]
+    [InlineData("--auth-token jwt", "There is no JWT")]
+    [InlineData("--config-file etcd.yaml", "appsettings.json")]
     [InlineData("start", "'start' does not follow a flag")]
     [InlineData("--name n1 --cluster n1=x:1 n2=x:2", "lists use commas")]
     [InlineData("--peer-listen 10.0.0.1:7500", "--insecure")]
@@ -275,7 +279,9 @@ public sealed class SettingsLoaderTests : IDisposable
 
         Assert.Null(SettingSources.Load(["--help"], new Hashtable(), Missing, output));
 
-        string help = output.ToString();
+        Assert.All(output.ToString().Split('\n'), line => Assert.True(line.Length <= HelpWriter.MaxWidth, line));
+        string help = string.Join(' ', output.ToString().Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries));
+        Assert.Contains("Essential flags: --name <NAME>", help, StringComparison.Ordinal);
         foreach (FlagDefinition flag in FlagSet.All)
         {
             Assert.Contains("--" + flag.Name + (flag.IsSwitch ? "" : $" <{flag.Placeholder}>"), help, StringComparison.Ordinal);
@@ -285,6 +291,10 @@ public sealed class SettingsLoaderTests : IDisposable
     }
 
     [Fact]
+    public void Help_EveryExample_IsValid() => Assert.All(ServerHelp.Examples.ReplaceLineEndings("\n").Split("\n\n"), example =>
+        Assert.NotNull(Load(example.Split("\nraftstore")[1].Split([' ', '\\', '\n'], StringSplitOptions.RemoveEmptyEntries))));
+
+    [Fact]
     public void Version_Asked_IsPrinted()
     {
         StringWriter output = new();
@@ -292,6 +302,20 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Null(SettingSources.Load(["--version"], new Hashtable(), Missing, output));
 
         Assert.Matches(@"^\d+\.\d+\.\d+", output.ToString());
+    }
+
+    [Fact]
+    public void EtcdVariables_AmongThoseOfAKubernetesService_AreFound()
+    {
+        Dictionary<string, string> environment = new()
+        {
+            ["ETCD_NAME"] = "etcd1",
+            ["ETCD_INITIAL_CLUSTER"] = "etcd1=https://10.0.0.1:2380",
+            ["ETCD_PORT"] = "tcp://10.96.0.9:2379",
+            ["ETCD_SERVICE_HOST"] = "10.96.0.9",
+        };
+
+        Assert.Equal(["ETCD_NAME", "ETCD_INITIAL_CLUSTER"], EtcdSettings.VariablesIn(name => environment.GetValueOrDefault(name)));
     }
 
     private string Missing => Path.Combine(_directory.FullName, "none.json");
