@@ -24,6 +24,9 @@ public sealed class NodeWithUsers : IAsyncLifetime
         configure?.Invoke(options);
     });
 
+    /// <summary>Creates another node with the same certificate. It never finishes starting, because the cluster that it joins does not exist.</summary>
+    public TestNode CreateStuckNode() => new(_cluster, "stuck") { Joins = "https://127.0.0.1:1" };
+
     public async ValueTask InitializeAsync()
     {
         _cluster = await TestCluster.StartSecuredAsync(1);

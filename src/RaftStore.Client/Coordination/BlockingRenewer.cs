@@ -34,8 +34,17 @@ internal sealed class BlockingRenewer(ClientContext context, RequestRunner runne
         {
             // With ConfigureHandler, the application decides how requests reach the nodes, and a direct connection would bypass that.
             Extend();
-            _socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true, ReceiveTimeout = (int)context.Options.Timeout.TotalMilliseconds };
-            ClientRuntime.StartThread("raftstore-renewals", () => Run(overdue));
+            try
+            {
+                _socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true, ReceiveTimeout = (int)context.Options.Timeout.TotalMilliseconds };
+                ClientRuntime.StartThread("raftstore-renewals", () => Run(overdue));
+            }
+            catch (Exception e) when (e is SocketException or OutOfMemoryException)
+            {
+                // An overloaded process may have no descriptor or thread left. An exception on this thread would end the process.
+                _socket?.Dispose();
+                _socket = null;
+            }
         }
     }
 

@@ -147,7 +147,10 @@ internal sealed class Incrementer(ClientContext context, IRaftStoreClient client
         {
             // The loser retries at once, while its value is fresh. It is the winner who backs off.
             counter.WritesPerTurn = expected is null ? counter.WritesPerTurn : 1;
-            Expire(counter, context.Options.Timeout, new(
+
+            // The timeout starts at the first conflict. An increment may have spent a long time in a queue or an outage, and must still get its retry.
+            Array.ForEach(batch, increment => increment.FirstConflictAt ??= context.Now);
+            Expire(counter, increment => context.Now - increment.FirstConflictAt >= context.Options.Timeout, new(
                 RaftStoreErrorCode.Timeout, WriteOutcome.NotApplied, $"Other clients kept changing '{key}' until the timeout. Spread it over several keys."));
             return;
         }
@@ -173,18 +176,17 @@ internal sealed class Incrementer(ClientContext context, IRaftStoreClient client
         if (failure is RaftStoreException { IsTransient: true } outage)
         {
             // Those that queued during most of the failed call would otherwise wait for a second timeout.
-            Expire(counter, context.Options.Timeout / 2, new(outage.Code, WriteOutcome.NotApplied, "The increment was not sent, because the store "
-                + "did not complete an earlier increment of the same key. See the inner exception.", outage));
+            Expire(counter, increment => context.Now - increment.QueuedAt >= context.Options.Timeout / 2, new(outage.Code, WriteOutcome.NotApplied,
+                "The increment was not sent, because the store did not complete an earlier increment of the same key. See the inner exception.", outage));
         }
     }
 
-    /// <summary>Fails the increments that have waited this long. Call it only while no transaction is in flight.</summary>
-    private void Expire(Counter counter, TimeSpan age, RaftStoreException failure)
+    /// <summary>Fails the increments that have waited too long. Call it only while no transaction is in flight.</summary>
+    private void Expire(Counter counter, Func<Increment, bool> isOverdue, RaftStoreException failure)
     {
-        TimeSpan cutoff = context.Now - age;
         lock (_gate)
         {
-            foreach (Increment increment in counter.Waiting.Where(increment => increment.QueuedAt <= cutoff))
+            foreach (Increment increment in counter.Waiting.Where(isOverdue))
             {
                 increment.TrySetException(failure);
             }
@@ -202,6 +204,8 @@ internal sealed class Incrementer(ClientContext context, IRaftStoreClient client
         public TimeSpan? InitialTtl => initialTtl;
 
         public TimeSpan QueuedAt => queuedAt;
+
+        public TimeSpan? FirstConflictAt { get; set; }
 
         /// <summary>Whether a transaction that may succeed carries this increment. Needs the lock.</summary>
         public bool IsInFlight { get; set; }

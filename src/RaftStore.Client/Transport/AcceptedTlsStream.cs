@@ -7,21 +7,22 @@ namespace RaftStore.Client;
 /// <summary>A TLS connection that notices when the server refuses the client's certificate. In TLS 1.3, the client's handshake ends before the server has seen
 /// the certificate (RFC 8446, section 2). A refusal then looks like a connection that closes before its first byte.</summary>
 /// <remarks>An HTTP/2 server responds to the client's preface (RFC 9113, section 3.4). The write of the preface waits for that response, so no request is sent
-/// on a refused connection, and a write is known not to be applied.</remarks>
+/// on a refused connection, and a write is known not to be applied. A node that is starting holds the response back, so the wait has a timeout.</remarks>
 internal sealed class AcceptedTlsStream : Stream
 {
     private readonly SslStream _inner;
     private readonly bool _isHttp2;
+    private readonly TimeSpan _prefaceTimeout;
     private readonly byte[] _firstByte = new byte[1];
 
     /// <summary>Completes when the first byte has arrived, with null, or else with the refusal.</summary>
-    private readonly Task<CertificateRefusedException?> _verdict;
+    private readonly Task<ConnectionRejectedException?> _verdict;
 
     private volatile bool _isAccepted;
 
-    private AcceptedTlsStream(SslStream inner, bool isHttp2, X509Certificate2? certificate)
+    private AcceptedTlsStream(SslStream inner, bool isHttp2, TimeSpan prefaceTimeout, X509Certificate2? certificate)
     {
-        (_inner, _isHttp2) = (inner, isHttp2);
+        (_inner, _isHttp2, _prefaceTimeout) = (inner, isHttp2, prefaceTimeout);
         _verdict = ReadVerdictAsync(certificate);
     }
 
@@ -41,7 +42,7 @@ internal sealed class AcceptedTlsStream : Stream
 
     /// <summary>Wraps each TLS connection of a handler.</summary>
     public static void Attach(SocketsHttpHandler handler) => handler.PlaintextStreamFilter = (context, _) => new(context.PlaintextStream is SslStream tls
-        ? new AcceptedTlsStream(tls, context.NegotiatedHttpVersion.Major == 2,
+        ? new AcceptedTlsStream(tls, context.NegotiatedHttpVersion.Major == 2, handler.KeepAlivePingTimeout,
             handler.SslOptions.ClientCertificateContext?.TargetCertificate ?? tls.LocalCertificate as X509Certificate2)
         : context.PlaintextStream);
 
@@ -75,7 +76,7 @@ internal sealed class AcceptedTlsStream : Stream
         : $"closed the connection after the TLS handshake, so it probably refuses the client certificate {certificate.Subject} from {certificate.Issuer} "
             + "(the node's log says why)";
 
-    private async Task<CertificateRefusedException?> ReadVerdictAsync(X509Certificate2? certificate)
+    private async Task<ConnectionRejectedException?> ReadVerdictAsync(X509Certificate2? certificate)
     {
         try
         {
@@ -116,12 +117,20 @@ internal sealed class AcceptedTlsStream : Stream
             throw;
         }
 
-        await (_isHttp2 ? WaitUntilAcceptedAsync(cancellationToken) : Task.CompletedTask).ConfigureAwait(false);
+        try
+        {
+            await (_isHttp2 ? WaitUntilAcceptedAsync(cancellationToken) : Task.CompletedTask).WaitAsync(_prefaceTimeout, cancellationToken)
+                .ConfigureAwait(false);
+        }
+        catch (TimeoutException e)
+        {
+            throw new ConnectionRejectedException("does not respond over HTTP/2; it may be starting", isBeforeRequests: true, e);
+        }
     }
 }
 
-/// <summary>The server closed a TLS connection before it sent anything. The message is a phrase that follows the server's address.</summary>
-internal sealed class CertificateRefusedException(string message, bool isBeforeRequests, Exception? inner) : IOException(message, inner)
+/// <summary>The server has sent nothing on a new TLS connection. The message is a phrase that follows the server's address.</summary>
+internal sealed class ConnectionRejectedException(string message, bool isBeforeRequests, Exception? inner) : IOException(message, inner)
 {
     /// <summary>Whether it is certain that no request was sent on the connection.</summary>
     public bool IsBeforeRequests => isBeforeRequests;

@@ -42,7 +42,7 @@ internal readonly struct AttemptResult
             return response.IsSuccess || response.IsOfAnotherCluster ? "is not a node of this cluster" : $"returned {response.Status}";
         }
 
-        if (!TimedOut && Find<CertificateRefusedException>(Error) is { } refusal)
+        if (!TimedOut && Find<ConnectionRejectedException>(Error) is { } refusal)
         {
             return refusal.Message;
         }
@@ -66,7 +66,7 @@ internal readonly struct AttemptResult
     /// <summary>Whether the error occurred before a connection was established.</summary>
     /// <param name="isCancelled">Whether the attempt was cancelled. The HTTP handler also throws OperationCanceledException when connecting times out.</param>
     public static bool NeverConnected(Exception? error, bool isCancelled) => error is OperationCanceledException ? !isCancelled
-        : Find<CertificateRefusedException>(error) is { IsBeforeRequests: true } || (error as HttpRequestException)?.HttpRequestError
+        : Find<ConnectionRejectedException>(error) is { IsBeforeRequests: true } || (error as HttpRequestException)?.HttpRequestError
             is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError;
 
     /// <summary>Whether a result of <see cref="Describe"/> blames the certificate of either side.</summary>

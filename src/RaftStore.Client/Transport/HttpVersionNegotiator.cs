@@ -68,9 +68,16 @@ internal sealed class HttpVersionNegotiator(ClientContext context, string origin
 
     private async Task UpgradeAsync(HttpMessageInvoker http)
     {
+        TimeSpan startedAt = context.Now;
         Exception? error = await TryAsync(http, HttpVersion.Version20, ConnectionPool.HandshakeTimeoutOf(context.Options)).ConfigureAwait(false);
         lock (_gate)
         {
+            // A proxy refuses at once. A node that is starting does not respond, and will speak HTTP/2 soon.
+            if (error is null || context.Now - startedAt >= FallbackTimeout)
+            {
+                _upgradeDelay.Reset();
+            }
+
             if (error is null)
             {
                 _current = Task.FromResult(new NegotiatedVersion(HttpVersion.Version20, Error: null));

@@ -76,6 +76,28 @@ public sealed class IncrementTests(NodeWithUsers node) : IClassFixture<NodeWithU
     }
 
     [Fact]
+    public async Task Increment_FirstConflictAfterALongWait_IsRetried()
+    {
+        ManualClock clock = new();
+        int requests = 0;
+        await using RaftStoreClient client = node.Connect(options =>
+        {
+            (options.Token, options.TimeProvider, options.Timeout) = (node.AppToken, clock, TimeSpan.FromSeconds(10));
+            options.ConfigureHandler = handler => new Interceptor(handler, async send =>
+            {
+                HttpResponseMessage response = await send();
+                await (Interlocked.Increment(ref requests) == 1 ? node.Root.PutAsync(_key, 10) : Task.CompletedTask);
+                clock.Advance(TimeSpan.FromSeconds(6));
+                return response;
+            });
+        });
+
+        long[] numbers = await Task.WhenAll(client.IncrementAsync(_key), client.IncrementAsync(_key)).WaitAsync(Eventually.Deadline);
+
+        Assert.Equal([1, 11], numbers);
+    }
+
+    [Fact]
     public async Task Increment_BadValueOrOverflow_FailsAloneAndOnlyWhileItIsTrue()
     {
         await node.Root.PutAsync(_key, "1.5");

@@ -41,6 +41,32 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
     }
 
     [Fact]
+    public async Task Get_NodeIsStarting_HearsSoWithoutWaitingForTheHandshakeTimeout()
+    {
+        using TestNode starting = node.CreateStuckNode();
+        starting.Start();
+        RecordedLog log = new();
+        await using RaftStoreClient client = node.Connect(options => (options.Endpoints, options.AttemptTimeout, options.ConnectTimeout, options.LoggerFactory)
+            = ([new(starting.ClientAddress)], TimeSpan.FromSeconds(1), TimeSpan.FromHours(1), log));
+
+        _ = client.GetAsync("k");
+
+        await Eventually.HoldsAsync("the node responds", () => Task.FromResult(log.Lines.Any(line => line.Contains("returned 503", StringComparison.Ordinal))));
+    }
+
+    [Fact]
+    public async Task Burst_OfGetsWithOneForbiddenKey_RefusesOnlyThatGet()
+    {
+        await node.Root.PutAsync("secret", "v");
+        await using RaftStoreClient client = Connect(new CountedConnections());
+
+        Task[] gets = [.. Enumerable.Range(0, 40).Select(n => client.GetAsync(n == 20 ? "secret" : "app/none"))];
+
+        Assert.Equal(RaftStoreErrorCode.Forbidden, (await Clients.FailsAsync(() => gets[20])).Code);
+        await Task.WhenAll(gets.Where(get => get != gets[20]));
+    }
+
+    [Fact]
     public Task Burst_OfAllKinds_Completes() => MixedBurstAsync(calls: 2000);
 
     [Fact]

@@ -71,6 +71,25 @@ public sealed class Http2Tests
     }
 
     [Fact]
+    public async Task Address_StartsForALongTime_IsUpgradedSoonAfterwards()
+    {
+        ManualClock clock = new();
+        StartingNode node = new(clock);
+        using HttpMessageInvoker http = new(node);
+        HttpVersionNegotiator negotiator = new(new ClientContext(new() { TimeProvider = clock }), "http://node", CancellationToken.None);
+        for (int i = 0; i < 10; i++)
+        {
+            clock.Advance(TimeSpan.FromMinutes(2));
+            Assert.Equal(HttpVersion.Version11, (await negotiator.GetAsync(http)).Version);
+        }
+
+        node.IsServing = true;
+        clock.Advance(TimeSpan.FromSeconds(2));
+
+        await Eventually.HoldsAsync("HTTP/2 is used", async () => (await negotiator.GetAsync(http)).Version == HttpVersion.Version20);
+    }
+
+    [Fact]
     public async Task Burst_ProxyRefusesHttp2_OpensFewConnections()
     {
         using ScriptedServer proxy = new(_ => Reply.Json(200, """{"revision":7,"version":1,"deleted":1}"""));
@@ -83,4 +102,21 @@ public sealed class Http2Tests
     }
 
     private static Task WriteAsync(RaftStoreClient client, bool hasBody) => hasBody ? client.PutAsync("k", "v") : client.DeleteAsync("k");
+
+    /// <summary>Lets HTTP/2 requests time out until it is serving.</summary>
+    private sealed class StartingNode(ManualClock clock) : HttpMessageHandler
+    {
+        public bool IsServing { get; set; }
+
+        protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        {
+            if (IsServing || request.Version == HttpVersion.Version11)
+            {
+                return Task.FromResult(new HttpResponseMessage());
+            }
+
+            clock.Advance(TimeSpan.FromSeconds(3));
+            throw new HttpRequestException();
+        }
+    }
 }
