@@ -22,8 +22,37 @@ internal static class JsonRoundTrip
         options.IncludeFields = true;
         options.PropertyNameCaseInsensitive = true;
         options.NumberHandling |= JsonNumberHandling.AllowNamedFloatingPointLiterals;
-        options.TypeInfoResolver = resolver.WithAddedModifier(Modify);
+
+        // A member of type object is read as a JsonElement, which the application's context may not list.
+        options.TypeInfoResolver = JsonTypeInfoResolver.Combine(resolver, ApiJson.Default).WithAddedModifier(Modify);
         return options;
+    }
+
+    /// <summary>Throws <see cref="NotSupportedException"/> unless the value's JSON can be read, and the result gives the same JSON again.</summary>
+    public static void Verify<T>(T value, byte[] json, JsonTypeInfo<T> type)
+    {
+        T read;
+        try
+        {
+            read = JsonSerializer.Deserialize(json, type)!;
+        }
+        catch (Exception e) when (e is JsonException or NotSupportedException or InvalidOperationException)
+        {
+            throw new NotSupportedException($"This {typeof(T)} could not be read back. {e.Message}", e);
+        }
+
+        // A difference proves nothing if the original has changed too, such as by a property that reads the clock.
+        if (!Matches(read) && Matches(value))
+        {
+            throw new NotSupportedException(
+                $"This {typeof(T)} would be read back with other values. Give each property a setter, which may be private, or mark it with [JsonIgnore].");
+        }
+
+        bool Matches(T candidate)
+        {
+            byte[] again = JsonSerializer.SerializeToUtf8Bytes(candidate, type);
+            return again.AsSpan().SequenceEqual(json) || JsonElement.DeepEquals(JsonElement.Parse(again), JsonElement.Parse(json));
+        }
     }
 
     private static void Modify(JsonTypeInfo type)

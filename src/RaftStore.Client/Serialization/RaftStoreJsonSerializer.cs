@@ -7,12 +7,13 @@ namespace RaftStore.Client;
 
 /// <summary>Stores values as JSON, with System.Text.Json. A value that is not JSON of the requested type throws <see cref="JsonException"/>.</summary>
 /// <remarks>Unless you pass your own options, this serializer differs from the framework's defaults, which silently lose data. It keeps public fields, tuples,
-/// NaN, infinities, and properties without a public setter. It reads names in any case. It throws <see cref="NotSupportedException"/> for a stack, for a type
-/// whose state is all private, and for an undeclared derived type. As in all JSON, a member of type <see cref="object"/> is read as a
+/// NaN, infinities, and properties without a public setter. It reads names in any case. It reads each value back before it is stored, and throws
+/// <see cref="NotSupportedException"/> if that fails or gives other values. As in all JSON, a member of type <see cref="object"/> is read as a
 /// <see cref="JsonElement"/>.</remarks>
 public sealed class RaftStoreJsonSerializer : RaftStoreSerializer
 {
     private readonly Lazy<JsonSerializerOptions> _options;
+    private readonly bool _verifies = true;
 
     /// <summary>Uses reflection, which trimmed and native applications turn off.</summary>
     public RaftStoreJsonSerializer() => _options = new(() => JsonRoundTrip.Apply(new JsonSerializerOptions(), Reflection()));
@@ -29,10 +30,21 @@ public sealed class RaftStoreJsonSerializer : RaftStoreSerializer
     {
         ArgumentNullException.ThrowIfNull(options);
         _options = new(new JsonSerializerOptions(options) { TypeInfoResolver = options.TypeInfoResolver ?? Reflection() });
+        _verifies = false;
     }
 
     /// <inheritdoc/>
-    protected override ByteSequence Write<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, TypeOf<T>());
+    protected override ByteSequence Write<T>(T value)
+    {
+        JsonTypeInfo<T> type = TypeOf<T>();
+        byte[] json = JsonSerializer.SerializeToUtf8Bytes(value, type);
+        if (_verifies)
+        {
+            JsonRoundTrip.Verify(value, json, type);
+        }
+
+        return json;
+    }
 
     /// <inheritdoc/>
     protected override T Read<T>(ByteSequence bytes) => JsonSerializer.Deserialize(bytes.Span, TypeOf<T>())!;

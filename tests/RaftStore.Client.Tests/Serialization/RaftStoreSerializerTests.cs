@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Numerics;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -45,8 +46,21 @@ public sealed partial class RaftStoreSerializerTests
         Assert.Contains("reverse order", Refusal(new Stack<int>([1, 2])));
         Assert.Contains("all its state is private", Refusal(new BigInteger(5)));
         Assert.Contains("JsonDerivedType", Refusal<Animal>(new Dog("Rex")));
+        Assert.Contains("with other values", Refusal(new Basket().With("tea")));
+        Assert.Contains("could not be read back", Refusal(new Amount(1)));
 
         static string Refusal<T>(T value) => Assert.Throws<NotSupportedException>(() => RaftStoreSerializer.Default.Serialize(value)).Message;
+    }
+
+    [Fact]
+    public void Serialize_JsonThatVariesHarmlessly_IsAccepted()
+    {
+        ConcurrentDictionary<string, int> unordered = new(concurrencyLevel: 1, capacity: 5000);
+        Assert.All(Enumerable.Range(0, 100), i => unordered.TryAdd($"key {i}", i));
+
+        Assert.Equal(100, RaftStoreSerializer.Default.Deserialize<Dictionary<string, int>>(RaftStoreSerializer.Default.Serialize(unordered)).Count);
+        Assert.Contains("Reads", RaftStoreSerializer.Default.Serialize(new Changing()).ToString());
+        Assert.Contains("\"Note\":\"a\"", new RaftStoreJsonSerializer(Types.Default).Serialize(new Stock { Note = "a" }).ToString());
     }
 
     [Fact]
@@ -86,9 +100,41 @@ public sealed partial class RaftStoreSerializerTests
         public int Number => number;
     }
 
+    private sealed class Basket
+    {
+        private readonly List<string> _items = [];
+
+        public int Id { get; set; }
+
+        public IReadOnlyList<string> Items => _items;
+
+        public Basket With(string item)
+        {
+            _items.Add(item);
+            return this;
+        }
+    }
+
+    private sealed class Amount(int euros)
+    {
+        public int Cents { get; } = euros * 100;
+    }
+
+    /// <summary>Stands for a type with a property that reads the clock.</summary>
+    private sealed class Changing
+    {
+        private static int _reads;
+
+        public int Start { get; set; }
+
+        public int Reads => Start + ++_reads;
+    }
+
     internal sealed class Stock
     {
         public int Count = 10;
+
+        public object? Note { get; set; }
 
         public string? Name { get; set; } = "default";
 
