@@ -16,8 +16,11 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
 {
     private string OptionsName => Key ?? Options.DefaultName;
 
-    public void AddTo(IServiceCollection services, RaftStoreClientSettings settings, Action<RaftStoreClientOptions> configure)
+    /// <summary>Registers the client. The settings are read now, and again for the key prefix, which a later configuration source may set.</summary>
+    public void AddTo(IServiceCollection services, Func<RaftStoreClientSettings> readSettings, Action<RaftStoreClientOptions> configure)
     {
+        RaftStoreClientSettings settings = readSettings();
+
         // Reject a duplicate key. If two clients had the same service key, their options would be merged, and a password could be sent to the wrong cluster.
         if (services.Any(service => !service.IsKeyedService && service.ImplementationInstance is ClientRegistration other && other.Key == Key))
         {
@@ -38,7 +41,7 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
             configure(options);
         });
         services.TryAddKeyedSingleton(Key, (provider, _) => CreateClient(provider));
-        services.TryAddKeyedSingleton<IRaftStoreClient>(Key, (provider, _) => settings.KeyPrefix is { Length: > 0 } prefix
+        services.TryAddKeyedSingleton<IRaftStoreClient>(Key, (provider, _) => readSettings().KeyPrefix is { Length: > 0 } prefix
             ? provider.GetRequiredKeyedService<RaftStoreClient>(Key).WithPrefix(prefix) : provider.GetRequiredKeyedService<RaftStoreClient>(Key));
         if (!settings.DisableHealthChecks)
         {

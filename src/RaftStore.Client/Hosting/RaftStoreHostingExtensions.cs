@@ -65,16 +65,21 @@ public static class RaftStoreHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(connectionName);
-        RaftStoreClientSettings settings = new();
-        ClientConfigurationReader.Read(builder.Configuration, connectionName, settings);
-        configureSettings?.Invoke(settings);
 
         // The options are read when the host starts, so configuration sources that are added after this call also apply.
-        new ClientRegistration(key, connectionName).AddTo(builder.Services, settings, options =>
+        new ClientRegistration(key, connectionName).AddTo(builder.Services, ReadSettings, options =>
         {
             ClientConfigurationReader.Read(builder.Configuration, connectionName, options);
             configureOptions?.Invoke(options);
         });
         return builder;
+
+        RaftStoreClientSettings ReadSettings()
+        {
+            RaftStoreClientSettings settings = new();
+            ClientConfigurationReader.Read(builder.Configuration, connectionName, settings);
+            configureSettings?.Invoke(settings);
+            return settings;
+        }
     }
 }

@@ -39,7 +39,7 @@ public static class RaftStoreServiceCollectionExtensions
         ArgumentNullException.ThrowIfNull(configureOptions);
         RaftStoreClientSettings settings = new();
         configureSettings?.Invoke(settings);
-        new ClientRegistration(Key: null, ConnectionName: null).AddTo(services, settings, configureOptions);
+        new ClientRegistration(Key: null, ConnectionName: null).AddTo(services, () => settings, configureOptions);
         return services;
     }
 

@@ -8,12 +8,12 @@ namespace RaftStore.Providers.Tests.Hosting;
 public sealed class KeyPrefixTests(SingleNode node)
 {
     [Fact]
-    public async Task KeyPrefix_InTheConfiguration_ScopesTheInjectedClient()
+    public async Task KeyPrefix_ConfiguredAfterTheRegistration_ScopesTheInjectedClient()
     {
         string prefix = SingleNode.NewPrefix();
-        HostApplicationBuilder builder =
-            Builder(node.Cluster.ConnectionString, $"RaftStore:Client:KeyPrefix={prefix}", "RaftStore:Client:HealthCheckTimeout=2m");
+        HostApplicationBuilder builder = Builder(node.Cluster.ConnectionString, "RaftStore:Client:HealthCheckTimeout=2m");
         builder.AddRaftStoreClient("store");
+        builder.Configuration["RaftStore:Client:KeyPrefix"] = prefix;
         using IHost host = await builder.StartAsync();
 
         await host.Get<IRaftStoreClient>().PutAsync("key", "1");
