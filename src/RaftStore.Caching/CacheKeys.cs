@@ -10,6 +10,7 @@ namespace RaftStore.Caching;
 /// PREFIX e/KEY                 an entry
 /// PREFIX h/SHA256              an entry whose key is too long, or has an unpaired surrogate
 /// PREFIX s/e/KEY, s/h/SHA256   the deadline of a sliding entry
+/// PREFIX e/TAG-PREFIX SHA256   the removal of such a tag, padded beyond the length of a plain key, so that the watch on tags sees it
 /// </code></remarks>
 internal sealed class CacheKeys(string prefix)
 {
@@ -26,12 +27,19 @@ internal sealed class CacheKeys(string prefix)
     public string Entry(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
-        return IsPlain(key) ? _plainPrefix + key : $"{prefix}h/{Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(key.AsSpan())))}";
+        if (IsPlain(key))
+        {
+            return _plainPrefix + key;
+        }
+
+        string hash = Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(key.AsSpan())));
+        return key.StartsWith(HybridCachePayloadHeader.TagKeyPrefix, StringComparison.Ordinal)
+            ? _plainPrefix + HybridCachePayloadHeader.TagKeyPrefix + hash.PadRight(MaxPlainChars, '-') : $"{prefix}h/{hash}";
     }
 
     public string Deadline(string entryKey) => entryKey.Insert(prefix.Length, "s/");
 
-    /// <summary>The range of entries whose cache keys start with the given text. Entries that are stored under a hash of their key are not included.</summary>
+    /// <summary>The range of entries whose cache keys start with the given text. Of the hashed keys, it includes only those of tags.</summary>
     public KeyRange Range(string start) => KeyRange.Prefix(_plainPrefix + start);
 
     /// <summary>Converts a store key from a <see cref="Range"/> back to its cache key.</summary>

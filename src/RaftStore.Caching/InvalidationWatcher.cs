@@ -69,6 +69,15 @@ internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCacheInvali
         return Task.CompletedTask;
     }
 
-    private Task OnTagChangedAsync(StoreEntry tag) => CacheEntry.Decode(tag.Value) is { } removal && removal.Writer != cache.WriterId
-        ? copies.InvalidateTagAsync(cache.Keys.CacheKey(tag.Key)[HybridCachePayloadHeader.TagKeyPrefix.Length..]) : Task.CompletedTask;
+    private Task OnTagChangedAsync(StoreEntry tag)
+    {
+        if (CacheEntry.Decode(tag.Value) is not { } removal || removal.Writer == cache.WriterId)
+        {
+            return Task.CompletedTask;
+        }
+
+        // A hash does not tell which tag was removed, so all copies go.
+        string key = cache.Keys.CacheKey(tag.Key);
+        return CacheKeys.IsPlain(key) ? copies.InvalidateTagAsync(key[HybridCachePayloadHeader.TagKeyPrefix.Length..]) : copies.InvalidateAllAsync();
+    }
 }

@@ -155,6 +155,23 @@ public sealed class HybridCacheTests(SingleNode node) : IClassFixture<SingleNode
     }
 
     [Fact]
+    public async Task RemoveByTagAsync_TagStoredUnderItsHash_ReachesTheOtherInstance()
+    {
+        string tag = new('x', 3000);
+        (HybridCache writer, HybridCache reader) = (Start(), Start());
+        await writer.SetAsync("k", "old", tags: [tag]);
+        await writer.SetAsync("untagged", "old");
+        await AwaitWatchesAsync(writer, reader);
+        await Eventually.HoldsAsync("there is a copy", async () =>
+            await ReadAsync(reader, "k", tag: tag) is not null && await ReadAsync(reader, "k", LocalOnly) is not null);
+
+        await writer.RemoveByTagAsync(tag);
+
+        await Eventually.HoldsAsync("the copy is invalid", async () => await ReadAsync(reader, "k", tag: tag) is null);
+        Assert.Equal("old", await ReadAsync(reader, "untagged"));
+    }
+
+    [Fact]
     public async Task Values_EmptyOrUnderSimilarKeys_AreReadBackByAnotherInstance()
     {
         (string Key, string Value)[] written = [("k", ""), ("K", " "), ("k/", "a\r\nb\0"), ("k/../ü😀", "ü😀"), ("s/e/k", new('x', 900_000))];
