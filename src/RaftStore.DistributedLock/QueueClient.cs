@@ -49,8 +49,8 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
                     return ticket;
                 }
             }
-            catch (RaftStoreException e) when (!expiry.IsCancellationRequested
-                && (e.IsTransient || e.Code is RaftStoreErrorCode.FenceFailed or RaftStoreErrorCode.Compacted))
+            catch (RaftStoreException e) when (e.Code is RaftStoreErrorCode.FenceFailed or RaftStoreErrorCode.Compacted
+                || (e.IsTransient && !expiry.IsCancellationRequested))
             {
                 // The key is gone with its claim, even if the write is still on its way.
             }

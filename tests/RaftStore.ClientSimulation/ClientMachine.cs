@@ -123,7 +123,7 @@ internal sealed class ClientMachine : VirtualTimeProvider
     /// <summary>Ends the run through an event, because the client would catch the exception, or nobody would await it.</summary>
     public void Fail(Exception failure) => World.Events.After(0, () => ExceptionDispatchInfo.Throw(failure));
 
-    public Task DelayAsync(long delayMs) => Task.Delay(TimeSpan.FromMilliseconds(delayMs), this);
+    public Task DelayAsync(long delayMs) => ClientRuntime.Delay(TimeSpan.FromMilliseconds(delayMs), this, CancellationToken.None);
 
     public void ThrowIfEscaped() => SimAssert.That(_escape is null, $"the client has left the simulator; use ClientRuntime: {_escape}");
 

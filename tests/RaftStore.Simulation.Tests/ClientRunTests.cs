@@ -1,4 +1,5 @@
 using RaftStore.ClientSimulation;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Tests;
 
@@ -18,6 +19,23 @@ public sealed class ClientRunTests
 
     [Fact]
     public void Run_Repeated_GivesSameTrace() => Assert.Equal(ClientSimulator.Run(seed: 3).TraceHash, ClientSimulator.Run(seed: 3).TraceHash);
+
+    [Fact]
+    public async Task Clock_ReadOnTheThreadPool_FailsTheRun()
+    {
+        ClientRun run = new(seed: 1, listener: null);
+        ClientMachine machine = new(run, number: 1);
+        Task<long>? escaped = null;
+        _ = machine.Start("inside", () => Task.FromResult(machine.GetTimestamp()));
+        Assert.True(run.Events.Step());
+        machine.ThrowIfEscaped();
+
+        _ = machine.Start("outside", () => escaped = Task.Run(machine.GetTimestamp));
+        Assert.True(run.Events.Step());
+        await escaped!;
+
+        Assert.Throws<SimulationFailureException>(machine.ThrowIfEscaped);
+    }
 
     /// <returns>The coverage points that the runs have reached.</returns>
     private static HashSet<string> Run(ulong seeds)

@@ -54,7 +54,8 @@ internal sealed class Application(ClientMachine machine, CommittedKeys keys, boo
     /// <summary>Creates the client with random options, runs all workloads to their end, and disposes of the client.</summary>
     public void Start(SimulatedServers servers, params (string Name, Func<Task> RunAsync)[] workloads) => _ = machine.Start("client", async () =>
     {
-        await using RaftStoreClient client = _client = new(DrawOptions(servers));
+        await using RaftStoreClient client = new(DrawOptions(servers));
+        _client = client;
         await Task.WhenAll([.. workloads.Select(workload => machine.Start(workload.Name, workload.RunAsync))]);
     });
 
