@@ -244,7 +244,9 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
     [InlineData("before the start")]
     public async Task Source_EmptyClusterAtTheSameAddress_ErasesNeitherValuesNorCopy(string when)
     {
-        await using RaftStoreTestCluster original = await RaftStoreTestCluster.StartAsync(1), empty = await RaftStoreTestCluster.StartAsync(1);
+        RaftStoreTestClusterOptions secured = new() { NodeCount = 1, UseTls = true, UseAuthentication = true };
+        await using RaftStoreTestCluster original = await RaftStoreTestCluster.StartAsync(secured), empty = await RaftStoreTestCluster.StartAsync(secured);
+        await File.AppendAllTextAsync(original.Certificates!.CaFile, await File.ReadAllTextAsync(empty.Certificates!.CaFile));
         await WritePairAsync(original.CreateClient(), 1);
         await empty.CreateClient().Maintenance.BumpRevisionAsync(100);
         int port = original.Nodes[0].Endpoint.Port;

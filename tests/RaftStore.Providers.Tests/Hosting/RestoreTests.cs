@@ -59,8 +59,8 @@ public sealed class RestoreTests
     [Fact]
     public async Task Follow_UnrelatedClusterAndThenARestore_WaitsAndSaysWhy()
     {
-        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(nodeCount: 1);
-        await using RaftStoreTestCluster unrelated = await RaftStoreTestCluster.StartAsync(nodeCount: 1);
+        RaftStoreTestClusterOptions secured = new() { NodeCount = 1, UseTls = true, UseAuthentication = true };
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(secured), unrelated = await RaftStoreTestCluster.StartAsync(secured);
         await cluster.CreateClient(options => options.Timeout = Eventually.Deadline).PutAsync("mode", "old");
         RaftStoreTestSnapshot backup = await cluster.SaveSnapshotAsync();
         await cluster.CreateClient(options => options.Timeout = Eventually.Deadline).PutAsync("mode", "lost");
