@@ -60,7 +60,7 @@ internal sealed record Usage(long Estimate, string? Refusal, long RequestBytes, 
     public override string ToString() => $"estimate {Estimate}, {RequestBytes} B in, {ResponseBytes} B out: CPU {CpuMs:F0} ms, blocking {BlockingMs:F0} ms, "
         + $"{AllocatedBytes / (1 << 20):F0} MiB allocated, memory +{RisenBytes >> 20} MiB{(Refusal is null ? "" : $", refused: {Refusal}")}";
 
-    /// <summary>The work that has no estimate by design (docs/reference/limits.md): one pass of a list, and each change once for each watch that covers it.</summary>
+    /// <summary>The work without an estimate (docs/reference/limits.md): one pass of a list, and each change once for each watch that covers it.</summary>
     private static long UnlimitedKeys(Scenario scenario) => scenario.Call switch
     {
         Call.List => scenario.History * scenario.RangeKeys / scenario.Keys,
