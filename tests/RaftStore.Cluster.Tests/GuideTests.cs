@@ -28,7 +28,7 @@ public sealed partial class GuideTests
     }
 
     [GeneratedRegex("```bash\n(?<script>.*?)```\n\n```text\n(?<printed>.*?)```", RegexOptions.Singleline | RegexOptions.ExplicitCapture)]
-    internal static partial Regex Example();
+    private static partial Regex Example();
 
     /// <summary>Revisions and ids depend on what ran before, also in the background.</summary>
     [GeneratedRegex("(?<=revision |revision\":|lease |Fweb=|back to |--to )[0-9]+")]
