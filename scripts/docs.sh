@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Builds the documentation site with docfx, into dist/site. A broken link fails the build.
+# Builds the documentation site with docfx, into dist/site. A broken link fails
+# the build.
 #
 #   scripts/docs.sh            build it
 #   scripts/docs.sh --serve    build it, and serve it at http://127.0.0.1:8080.

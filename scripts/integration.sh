@@ -37,8 +37,9 @@
 #                 needs root and scripts/package.sh, so it runs only if named
 #   Upgrade       a rolling upgrade from an older commit, and the way back;
 #                 FROM=COMMIT chooses a later one than 63842dad
+#   Vault         Vault moves its storage from Consul, and fails over
 #   Zones         real delay between network namespaces: slow leaders, zones,
-#                 the table of docs/regions.md, and ten minutes of overload
+#                 what distance costs, and ten minutes of overload
 #                 (OVERLOAD_SECONDS=N); needs root and an idle machine, so it
 #                 runs only if named
 #
@@ -56,12 +57,12 @@ readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0
 tools=$BUILD_DIR/tools
 export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/helm/bin:$tools/prometheus/usr/bin:/usr/sbin
 
-(($# > 0)) || set -- Backups Cells Dashboard Differential Failover Helm Kubernetes Monitoring Packages Pods Upgrade
+(($# > 0)) || set -- Backups Cells Dashboard Differential Failover Helm Kubernetes Monitoring Packages Pods Upgrade Vault
 filter=
 for suite; do
   case $suite in
     Backups | Cells | Costs | Dashboard | Differential | Failover | Fleet | Helm | Hostile | Install | Kubernetes | \
-      Monitoring | Packages | Pods | Upgrade | Zones)
+      Monitoring | Packages | Pods | Upgrade | Vault | Zones)
       filter+="|FullyQualifiedName~Integration.$suite."
       ;;
     -h | --help)
@@ -69,7 +70,7 @@ for suite; do
       exit 0
       ;;
     *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Cells, Costs, Dashboard, Differential, Failover, Fleet, Helm, Hostile, Install," \
-      "Kubernetes, Monitoring, Packages, Pods, Upgrade, Zones." ;;
+      "Kubernetes, Monitoring, Packages, Pods, Upgrade, Vault, Zones." ;;
   esac
 done
 
@@ -144,6 +145,15 @@ if [[ $* == *Backups* ]]; then
     has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put minio, SeaweedFS's weed, garage and rclone on the PATH."
     say "Installing MinIO, SeaweedFS, Garage and rclone …"
     micromamba create -q -y -p "$tools/s3" -c conda-forge minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0 rclone=1.73.3
+  fi
+fi
+
+if [[ $* == *Vault* ]]; then
+  PATH=$PATH:$tools/vault/bin
+  if ! { has vault && has consul; }; then
+    has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put vault and consul on the PATH."
+    say "Installing Vault and Consul …"
+    micromamba create -q -y -p "$tools/vault" -c conda-forge vault=2.0.1 consul=1.7.3
   fi
 fi
 

@@ -15,7 +15,7 @@ items:
 - name: Concepts
   expanded: true
   items:
-  - { name: Concepts, href: ../concepts.md }
+  - { name: Core concepts, href: ../concepts.md }
   - { name: Guarantees, href: ../guarantees.md }
   - { name: Speed compared with etcd, href: ../performance.md }
 - name: Develop

@@ -36,11 +36,12 @@ public static class RaftStoreConfigurationExtensions
         }
     }
 
-    /// <inheritdoc cref="AddRaftStore(IConfigurationBuilder, string, string, Action{RaftStoreConfigurationOptions})"/>
+    /// <summary>Adds the keys under a prefix as live configuration, like the other overload, but without a connection string.</summary>
     /// <param name="builder">The builder.</param>
     /// <param name="clientOptions">How to reach the cluster; see <see cref="RaftStoreClientOptions.Parse"/>.</param>
     /// <param name="prefix">The key prefix, which must end with <c>/</c> or <c>:</c>. The account needs permission to read the prefix.</param>
     /// <param name="configure">Sets options, such as the path of the cache file.</param>
+    /// <exception cref="ArgumentException">The prefix or an option is invalid.</exception>
     public static IConfigurationBuilder AddRaftStore(
         this IConfigurationBuilder builder, RaftStoreClientOptions clientOptions, string prefix, Action<RaftStoreConfigurationOptions>? configure = null)
     {
