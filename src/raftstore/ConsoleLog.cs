@@ -90,6 +90,9 @@ internal static partial class ConsoleLog
     [LoggerMessage(1022, LogLevel.Warning, "Tracing is off: {Error}")]
     public static partial void TracingIgnored(ILogger logger, string error);
 
+    [LoggerMessage(1023, LogLevel.Warning, "etcd's environment variables are ignored: {Variables}. docs/from-etcd.md says which settings replace them")]
+    public static partial void EtcdVariablesIgnored(ILogger logger, string[] variables);
+
     [LoggerMessage(1021, LogLevel.Warning,
         "Spans were dropped, because {Collector} did not accept them with the protocol {Protocol}. Check that the collector runs, and its URL and protocol")]
     public static partial void ExportFailed(ILogger logger, string collector, string protocol);

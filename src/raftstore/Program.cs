@@ -56,6 +56,11 @@ internal static partial class Program
                 }
 
                 using ILoggerFactory loggers = ConsoleLog.Create(configurationFile, _logsJson);
+                if (EtcdSettings.VariablesIn(Environment.GetEnvironmentVariable) is [_, ..] ignored)
+                {
+                    ConsoleLog.EtcdVariablesIgnored(loggers.CreateLogger("RaftStore.Host"), ignored);
+                }
+
                 using IDisposable? tracing = OtlpTracing.Start(settings, Environment.GetEnvironmentVariable, loggers);
                 await RunAsync(settings, loggers);
             }

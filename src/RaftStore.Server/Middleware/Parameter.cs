@@ -78,7 +78,7 @@ internal abstract class Parameter(string name, JsonSchemaType type, string descr
         string shown = name.Length <= 64 ? name.ToString() : string.Concat(name[..64], "…");
         return shown == Parameters.Force.Name
             ? new Problem(ProblemType.NotSupported, $"This version does not support the parameter '{shown}' yet. Nothing was done.")
-            : Invalid($"'{shown}' is not a parameter of this request.");
+            : Invalid($"'{shown}' is not a parameter of this request.{(ConsulRequests.HasParameter(name) ? " " + ConsulRequests.Explanation : "")}");
     }
 
     /// <summary>An <c>invalid-parameter</c> error.</summary>

@@ -23,9 +23,10 @@ internal static class ProblemWriter
             problem = problem with { IsOutcomeUnknown = true };
         }
 
-        byte[] body = Format(problem, leader, IsWrite(context.Request.Method));
+        bool isPlain = problem.Detail == ConsulRequests.Explanation && ConsulRequests.NeedsPlainText(context.Request);
+        byte[] body = isPlain ? System.Text.Encoding.UTF8.GetBytes(problem.Detail) : Format(problem, leader, IsWrite(context.Request.Method));
         response.StatusCode = problem.Type.Status;
-        response.ContentType = "application/problem+json";
+        response.ContentType = isPlain ? "text/plain" : "application/problem+json";
         response.ContentLength = body.Length;
         if (problem.Allow is not null)
         {

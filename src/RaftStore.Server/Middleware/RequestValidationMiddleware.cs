@@ -3,7 +3,7 @@ using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Rejects requests that have a wrong host or cluster id, ambiguous framing, dot segments, or an unsupported method.</summary>
+/// <summary>Rejects requests that have a wrong host or cluster id, ambiguous framing, dot segments, or an unsupported method, and Consul's.</summary>
 internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSettings settings, CommonHeaders common, UnauthenticatedStreamLimiter streams)
     : GuardMiddleware(next)
 {
@@ -47,6 +47,11 @@ internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSe
         if (RequestFramingValidator.Check(context) is { } ambiguous)
         {
             return ambiguous;
+        }
+
+        if (ConsulRequests.Includes(context.Request, request.Target))
+        {
+            return ConsulRequests.Refusal;
         }
 
         return RequestTarget.HasDotSegment(request.Target.Path)

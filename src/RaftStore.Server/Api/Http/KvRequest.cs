@@ -39,7 +39,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
     /// <returns>The error, or null.</returns>
     public Problem? Parse(RequestTarget target)
     {
-        Problem? malformed = (target.HasKey ? DecodePathKey(target.EncodedKey) : null) ?? KeyQuery.CheckValues(target);
+        Problem? malformed = KeyQuery.CheckValues(target) ?? (target.HasKey ? DecodePathKey(target.EncodedKey) : null);
         if (malformed is null && Parameters.Key.TryFind(target, out QueryReader given))
         {
             Parameters.Key.Decode(given, KeyBuffer(given.Value.Length), out _keyLength);
