@@ -80,6 +80,7 @@ items:
   - { name: Server flags, href: ../reference/flags.md }
   - { name: Cluster settings, href: ../reference/settings.md }
   - { name: Metrics, href: ../reference/metrics.md }
+  - { name: "Doctor, logs and traces", href: ../reference/diagnostics.md }
   - { name: Limits and quotas, href: ../reference/limits.md }
   - { name: .NET options and limits, href: ../reference/dotnet.md }
   - { name: etcd compatibility, href: ../reference/etcd.md }
