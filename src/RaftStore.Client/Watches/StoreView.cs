@@ -70,7 +70,7 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
                 }
             }
 
-            await Task.Delay(RetryDelay, caller).ConfigureAwait(false);
+            await ClientRuntime.Delay(RetryDelay, ClientRuntime.SystemClock, caller).ConfigureAwait(false);
         }
     }
 

@@ -175,9 +175,12 @@ internal static class MemberCommand
             MemberChangeResponse done = await session.Client.Members.ReplaceAsync(old, added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(force),
                 session.Parsed.GetValue(zone), cancellationToken);
             string zoneFlag = done.Members?.FirstOrDefault(one => one.Id == done.Id)?.Zone is { } given ? $"--zone {TerminalEscaper.Line(given)} " : "";
+            string join = await FindJoinAddressAsync(session, old, added, cancellationToken);
+            string listen = join.StartsWith("https:", StringComparison.Ordinal) ? "https://ADDRESS:PORT --tls-cert FILE --tls-key FILE --tls-client-ca FILE"
+                : "http://ADDRESS:PORT";
             PrintChange(session, done, $"{added} (id {done.Id}) will replace {old}. Start it with an empty data directory:\n"
-                + $"  raftstore --name {added} --data DIRECTORY --listen http://ADDRESS:PORT {zoneFlag}"
-                + $"--join {await FindJoinAddressAsync(session, old, added, cancellationToken)} {RestoredCluster.PeerFlags(session.Parsed.GetValue(peer)!)}"
+                + $"  raftstore --name {added} --data DIRECTORY --listen {listen} {zoneFlag}"
+                + $"--join {join} {RestoredCluster.PeerFlags(session.Parsed.GetValue(peer)!)}"
                 + (added == old ? "\nIf it was started with --cluster or --discover, that command works too." : ""));
             return ExitCode.Ok;
         });
