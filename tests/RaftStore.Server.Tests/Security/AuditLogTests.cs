@@ -64,6 +64,7 @@ public sealed class AuditLogTests : IDisposable
             said);
         Assert.All(lines, line => Assert.Equal("127.0.0.1", (string?)line["from"]));
         Assert.DoesNotContain("hidden", await File.ReadAllTextAsync(Path), StringComparison.Ordinal);
+        Assert.True(OperatingSystem.IsWindows() || File.GetUnixFileMode(Path) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
     }
 
     // Defect: twenty reads, or the read of a range around it, hid a write.

@@ -68,6 +68,18 @@ public sealed class PasswordHashingTests : IDisposable
         Assert.StartsWith("Refused a login as ada from 10.0.0.7", Assert.Single(_log.Lines), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task UnknownUser_AnyPassword_CostsAHashAndGetsTheErrorOfAWrongPassword()
+    {
+        _hasher.Gate.Set();
+
+        Problem? unknown = await _passwords.CheckAsync("nobody", account: null, "guess", AddressOf(1), CancellationToken.None);
+
+        Assert.Equal(1, _hasher.Hashes);
+        Assert.NotNull(unknown);
+        Assert.Equal(await CheckAsync(Ada, "guess", address: 1), unknown);
+    }
+
     private static IPAddress AddressOf(int number) => new([10, 0, 0, (byte)number]);
 
     private Task<Problem?> CheckAsync(AuthAccount account, string password, int address) =>
