@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Hosting;
 using Orleans.Storage;
 
@@ -184,6 +185,7 @@ public sealed class NextProduct
 }
 
 [GenerateSerializer]
+[SuppressMessage("Usage", "ORLEANS0004", Justification = "The test is about the missing attribute.")]
 public sealed class HalfMarkedProduct
 {
     [Id(0)]
@@ -198,6 +200,7 @@ public sealed class HalfMarkedProduct
 public sealed record Order(int Count, Silos.ICounterGrain Counter);
 
 [GenerateSerializer]
+[SuppressMessage("Usage", "ORLEANS0004", Justification = "The test is about the missing attribute.")]
 public sealed class ClampedProduct
 {
     private int _stock;

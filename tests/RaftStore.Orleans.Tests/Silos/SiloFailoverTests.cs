@@ -100,7 +100,7 @@ public sealed class SiloFailoverTests : IAsyncLifetime
         await _store.RestoreAsync(backup);
 
         // No silo is asked to read the table: each one repairs it by itself.
-        IRaftStoreClient root = _store.CreateClient();
+        RaftStoreClient root = _store.CreateClient();
         await CallAsync("the version is raised", () => root.GetStringAsync("orleans/clusters/default/default/version"),
             text => int.Parse(text!, CultureInfo.InvariantCulture) > version);
         TestSilo newcomer = await StartSiloAsync("d");
