@@ -31,8 +31,8 @@ copy_pages() {
       target=$(dirname "$page")/$link
       [[ -f $REPO/$target ]] || die 1 "$page links to $link, which is not a file."
       mkdir -p "$work/source/$(dirname "$target")"
-      printf '# %s\n\n~~~~%s\n%s\n~~~~\n' "${link##*../}" "${link##*[./]}" "$(<"$REPO/$target")" >"$work/source/$target.source.md"
-      sed -i.old "s|]($link)|]($link.source.md)|g" "$work/source/$page"
+      printf '# %s\n\n~~~~%s\n%s\n~~~~\n' "${link##*../}" "${link##*[./]}" "$(<"$REPO/$target")" >"$work/source/${target}.md"
+      sed -i.old "s|]($link)|](${link}.md)|g" "$work/source/$page"
     done
   done
 }

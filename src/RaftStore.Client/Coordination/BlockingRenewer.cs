@@ -8,7 +8,7 @@ namespace RaftStore.Client;
 
 /// <summary>Renews overdue leases while the thread pool is starved. The HTTP handler needs the pool even for a synchronous request, so this class sends
 /// HTTP/1.1 itself, on its own thread and over a blocking socket.</summary>
-/// <remarks>Only the <see cref="LeaseKeeper"/>'s thread calls <see cref="Check"/>. At most one round of renewals runs at a time, and it asks one node.</remarks>
+/// <remarks>Only the <see cref="LeaseKeeper"/>'s thread calls <see cref="Check"/>. One round of renewals runs at a time, and it asks one node.</remarks>
 [SuppressMessage("Design", "CA1001", Justification = "Each round disposes of its socket.")]
 internal sealed class BlockingRenewer(ClientContext context, RequestRunner runner)
 {

@@ -160,8 +160,7 @@ internal sealed class RequestRunner : IAsyncDisposable
                     }
 
                     _credentials.Observe(call, final);
-                    response = final;
-                    error = final.IsConclusive ? null : final.Code.ToString();
+                    (response, error) = (final, final.IsConclusive ? null : final.Code.ToString());
                     return final;
                 }
 

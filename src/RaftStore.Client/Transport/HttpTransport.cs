@@ -85,18 +85,10 @@ internal sealed class HttpTransport : IDisposable
                 return new AttemptResult(new ApiResponse(call, node, message, []) { Stream = new ResponseStream(_context, attempt, message, body) });
             }
 
-            byte[] bytes;
             int limit = Math.Min(request.MaxResponseBytes, _context.Options.MaxResponseBytes);
-            if (LengthOf(message) is { } length)
-            {
-                bytes = new byte[CheckLength(length, limit)];
-                await body.ReadExactlyAsync(bytes, attempt.Token).ConfigureAwait(false);
-            }
-            else
-            {
-                bytes = await ReadToEndAsync(body, limit, attempt.Token).ConfigureAwait(false);
-            }
-
+            byte[] bytes = LengthOf(message) is { } length
+                ? await ReadExactlyAsync(body, CheckLength(length, limit), attempt.Token).ConfigureAwait(false)
+                : await ReadToEndAsync(body, limit, attempt.Token).ConfigureAwait(false);
             return new AttemptResult(new ApiResponse(call, node, message, bytes) { Elapsed = _context.Now - attempt.StartedAt });
         }
         catch (Exception e)
@@ -126,6 +118,13 @@ internal sealed class HttpTransport : IDisposable
         && long.TryParse(text.ToString(), NumberStyles.None, CultureInfo.InvariantCulture, out long length) ? length : null;
 
     private static long CheckLength(long length, int limit) => length <= limit ? length : throw new InvalidDataException("sent more than MaxResponseBytes");
+
+    private static async ValueTask<byte[]> ReadExactlyAsync(Stream body, long length, CancellationToken cancellationToken)
+    {
+        byte[] bytes = new byte[length];
+        await body.ReadExactlyAsync(bytes, cancellationToken).ConfigureAwait(false);
+        return bytes;
+    }
 
     private static async Task<byte[]> ReadToEndAsync(Stream body, int limit, CancellationToken cancellationToken)
     {

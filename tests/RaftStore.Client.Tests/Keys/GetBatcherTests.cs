@@ -146,11 +146,13 @@ public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDispos
         protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
         {
             (string host, string path) = (request.RequestUri!.Host, request.RequestUri.AbsolutePath);
-            if (path == "/v1/kv/app/gate")
+            if (path is "/v1/kv/app/gate" or "/v1/txn")
             {
+                // An early batch waits too. If it ended before all gets were queued, the number of batches would vary.
                 await test._gate.Task.WaitAsync(cancellationToken);
             }
-            else if (path == "/v1/txn" || path.StartsWith("/v1/kv", StringComparison.Ordinal))
+
+            if (path == "/v1/txn" || (path != "/v1/kv/app/gate" && path.StartsWith("/v1/kv", StringComparison.Ordinal)))
             {
                 test._sent.Enqueue(path);
                 test._frozenHost ??= test._freezesAtBatch ? host : null;
