@@ -38,10 +38,16 @@ public sealed class ReplayTests
 
     private static string[] RunElsewhere(int seed, string settings)
     {
+        // This project's folder lacks the libraries that ASP.NET Core includes, so the simulator needs this project's frameworks.
+        string tests = typeof(ReplayTests).Assembly.Location;
         ProcessStartInfo start = new(Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet")
         {
             RedirectStandardOutput = true,
-            ArgumentList = { "exec", typeof(Simulator).Assembly.Location, "--seed", seed.ToString(CultureInfo.InvariantCulture) },
+            ArgumentList =
+            {
+                "exec", "--runtimeconfig", Path.ChangeExtension(tests, "runtimeconfig.json"), "--depsfile", Path.ChangeExtension(tests, "deps.json"),
+                typeof(Simulator).Assembly.Location, "--seed", seed.ToString(CultureInfo.InvariantCulture),
+            },
         };
         foreach (string setting in settings.Split(' '))
         {
