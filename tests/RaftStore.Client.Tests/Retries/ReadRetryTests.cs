@@ -79,16 +79,17 @@ public sealed class ReadRetryTests
     });
 
     [Fact]
-    public async Task Get_NobodyRespondsInTime_IsNotApplied()
+    public Task Get_NobodyRespondsInTime_IsNotApplied() => Clients.WithEnoughTimeAsync(async timeout =>
     {
         using var silent = new ScriptedServer(_ => Reply.Silence);
-        using RaftStoreClient client = Clients.Hasty(TimeSpan.FromMilliseconds(500), silent.Endpoint);
+        using RaftStoreClient client = Clients.Hasty(timeout, silent.Endpoint);
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
+        // On a busy machine, the time can end before the client has sent its request.
         Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
-        Assert.Contains("not respond in time", failure.Message, StringComparison.Ordinal);
-    }
+        return failure.Message.Contains("did not respond in time", StringComparison.Ordinal);
+    });
 
     [Theory]
     [InlineData(400)]

@@ -171,7 +171,9 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
             File.Delete(Path.Combine(Target, file.Path));
         }
 
-        await Eventually.HoldsAsync("the changes are archived again", () => Task.FromResult(Catalog().Ranges()[^1].LastRevision == last));
+        // The new file exists before the manifest names it. Until then, a restore rightly doubts that it has the newest users.
+        await Eventually.HoldsAsync("the changes are archived again", () => Task.FromResult(
+            Catalog() is { Manifest.Last: { } newest } now && now.Changes.Contains(newest) && now.Ranges()[^1].LastRevision == last));
         Assert.Equal(last - 1, RestoredKeys());
     }
 
