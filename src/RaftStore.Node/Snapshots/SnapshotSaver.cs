@@ -16,7 +16,9 @@ internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rat
         try
         {
             using KvReader reader = job.Reader;
-            using SnapshotFileWriter writer = store.Create(job.Metadata);
+
+            // The SHA-256 can take a third of the CPU time, and only nodes from before these rules check it (ADR 45).
+            using SnapshotFileWriter writer = store.Create(job.Metadata, hasSha256: reader.View.Rules < RulesVersion.V8);
             reader.WriteCompressedSnapshot(writer, new WriteThrottle(rate, WaitUntil, job.Space, nowMs).Progress);
 
             // Syncing the file may be slow, so first dispose of the reader, which keeps old key versions in memory.

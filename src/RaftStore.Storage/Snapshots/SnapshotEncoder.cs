@@ -15,7 +15,7 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     private const int InitialBufferBytes = 16 << 10;
 
     private readonly SnapshotSink _sink;
-    private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+    private readonly IncrementalHash? _hash;
 
     /// <summary>The unfinished block. The buffer begins with space for the block header, so header and content are written together.</summary>
     private byte[] _buffer = new byte[SnapshotFormat.BlockHeaderBytes + InitialBufferBytes];
@@ -28,8 +28,10 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     /// <param name="cluster">The cluster that the state belongs to.</param>
     /// <param name="metadata">The snapshot's metadata; <see cref="SnapshotMetadata.LengthBytes"/> is ignored.</param>
     /// <param name="sink">Receives the encoded file.</param>
-    public SnapshotEncoder(ClusterId cluster, SnapshotMetadata metadata, SnapshotSink sink)
+    /// <param name="hasSha256">False to write zeros in place of the file's SHA-256.</param>
+    public SnapshotEncoder(ClusterId cluster, SnapshotMetadata metadata, SnapshotSink sink, bool hasSha256 = true)
     {
+        _hash = hasSha256 ? IncrementalHash.CreateHash(HashAlgorithmName.SHA256) : null;
         _sink = sink;
         byte[] header = SnapshotFormat.EncodeHeader(cluster, metadata);
         _chain = BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(header.Length - sizeof(uint)));
@@ -70,13 +72,13 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
         }
 
         byte[] trailer = new byte[SnapshotFormat.TrailerBytes];
-        SnapshotFormat.EncodeTrailer(trailer, _blockCount, _contentBytes, _hash.GetHashAndReset());
+        SnapshotFormat.EncodeTrailer(trailer, _blockCount, _contentBytes, _hash?.GetHashAndReset());
         _sink(trailer);
         LengthBytes += trailer.Length;
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _hash.Dispose();
+    public void Dispose() => _hash?.Dispose();
 
     private void EnsureCapacity(int sizeHint)
     {
@@ -105,7 +107,7 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     private void Write(ReadOnlySpan<byte> bytes)
     {
         _sink(bytes);
-        _hash.AppendData(bytes);
+        _hash?.AppendData(bytes);
         LengthBytes += bytes.Length;
     }
 }

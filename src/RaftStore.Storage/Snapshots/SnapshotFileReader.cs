@@ -145,7 +145,8 @@ public sealed class SnapshotFileReader : IDisposable
             throw SnapshotFormat.Damaged(_path, _trailerStart + 8, $"it has {_blocks} blocks, but claims {expectedBlocks}");
         }
 
-        if (_hash is not null && !expectedHash.SequenceEqual(_hash.GetCurrentHash()))
+        // A node's own snapshot may have no SHA-256, and can still be restored like a backup. The trailer's CRC shows that the zeros are not damage.
+        if (_hash is not null && expectedHash.ContainsAnyExcept((byte)0) && !expectedHash.SequenceEqual(_hash.GetCurrentHash()))
         {
             throw SnapshotFormat.Damaged(_path, _trailerStart + 24, "the checksum of the whole file does not match");
         }

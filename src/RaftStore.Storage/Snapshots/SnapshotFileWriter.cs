@@ -13,13 +13,13 @@ public sealed class SnapshotFileWriter : IBufferWriter<byte>, IDisposable
     private readonly SnapshotEncoder _encoder;
     private PeriodicSyncWriter? _file;
 
-    internal SnapshotFileWriter(SnapshotStore store, IFile file, string temporaryName, ClusterId cluster, SnapshotMetadata metadata)
+    internal SnapshotFileWriter(SnapshotStore store, IFile file, string temporaryName, ClusterId cluster, SnapshotMetadata metadata, bool hasSha256)
     {
         _store = store;
         _file = new PeriodicSyncWriter(file);
         _temporaryName = temporaryName;
         _metadata = metadata;
-        _encoder = new SnapshotEncoder(cluster, metadata, bytes => File.Append(bytes));
+        _encoder = new SnapshotEncoder(cluster, metadata, bytes => File.Append(bytes), hasSha256);
     }
 
     /// <summary>Bytes written to the file so far, for callers that throttle their writes.</summary>

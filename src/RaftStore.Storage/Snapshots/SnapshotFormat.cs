@@ -35,7 +35,7 @@ namespace RaftStore.Storage.Snapshots;
 ///  4  u32  CRC-32C of the 56 bytes after it
 ///  8  u64  number of blocks
 /// 16  u64  bytes of content
-/// 24  32 bytes  SHA-256 of everything before the trailer
+/// 24  32 bytes  SHA-256 of everything before the trailer, or zeros
 /// 56  u32  magic "RSSE"
 /// 60  u32  zero
 /// </code>

@@ -74,14 +74,15 @@ public sealed class SnapshotStore
     public string PathOf(SnapshotFile snapshot) => PathOf(snapshot.FileName);
 
     /// <summary>Starts a snapshot; <see cref="SnapshotMetadata.LengthBytes"/> is ignored.</summary>
+    /// <param name="hasSha256">False to write zeros in place of the file's SHA-256.</param>
     /// <exception cref="StorageIoException">The disk is full or failed. No partial file remains.</exception>
-    public SnapshotFileWriter Create(SnapshotMetadata metadata)
+    public SnapshotFileWriter Create(SnapshotMetadata metadata, bool hasSha256 = true)
     {
         string temporaryName = SnapshotFormat.NameOf(metadata.LastIncluded) + DurableFiles.TemporarySuffix;
         IFile file = DurableFiles.CreateOrReplace(_files, PathOf(temporaryName));
         try
         {
-            return new SnapshotFileWriter(this, file, temporaryName, _cluster, metadata);
+            return new SnapshotFileWriter(this, file, temporaryName, _cluster, metadata, hasSha256);
         }
         catch
         {

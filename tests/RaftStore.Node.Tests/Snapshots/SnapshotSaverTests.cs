@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Tests.Harness;
@@ -42,5 +44,30 @@ public sealed class SnapshotSaverTests
 
         Assert.InRange(nowMs, 1900, 2100);
         Assert.InRange(waits, 10, 50);
+    }
+
+    // A build from before rules version 8 refuses a snapshot without its SHA-256.
+    [Theory]
+    [InlineData(RulesVersion.V7, true)]
+    [InlineData(RulesVersion.V8, false)]
+    public void Save_ByRules_HasItsSha256OrZerosAndOpensAsABackup(RulesVersion rules, bool hasSha256)
+    {
+        TestCluster cluster = new(1, options => options with { MaxRulesVersion = rules });
+        TestNode node = cluster.RunUntilLeader();
+        cluster.Await(cluster.Write(node, "k", "v"));
+        MemoryFileSystem disk = new();
+        SnapshotStore store = SnapshotStore.Open(disk, "snapshots", TestCluster.ClusterId);
+        SnapshotMetadata metadata = new(new EntryId(1, 1), 0, cluster.InitialMembers, LengthBytes: 0);
+        SaveSnapshotJob job = new(node.Replica.OpenReader()!, metadata, new SnapshotSpaceEstimator(0, 0));
+
+        SnapshotFile saved = new SnapshotSaver(store, new SnapshotRateLimiter(10_000_000)).Save(job, nowMs: 0)!;
+
+        IFile file = disk.Open(store.PathOf(saved), FileOpenMode.Read);
+        byte[] bytes = new byte[saved.Metadata.LengthBytes];
+        Assert.Equal(bytes.Length, file.Read(0, bytes));
+        Assert.Equal(hasSha256 ? SHA256.HashData(bytes.AsSpan(..^64)) : new byte[32], bytes[^40..^8]);
+        using SnapshotFileReader backup = SnapshotFileReader.OpenBackup(file, saved.FileName);
+        Assert.False(backup.ReadBlock().IsEmpty);
+        Assert.True(backup.ReadBlock().IsEmpty);
     }
 }

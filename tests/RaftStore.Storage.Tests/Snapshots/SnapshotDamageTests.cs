@@ -49,7 +49,7 @@ public sealed class SnapshotDamageTests
         CrashingFileSystem disk = Holding(42, [1, 2, 3], out SnapshotFile file);
         string path = $"{Dir}/{file.FileName}";
         byte[] content = disk.Content(path);
-        SnapshotFormat.EncodeTrailer(content.AsSpan(^SnapshotFormat.TrailerBytes..), blockCount: 1, contentBytes: 3, new byte[SnapshotFormat.HashBytes]);
+        SnapshotFormat.EncodeTrailer(content.AsSpan(^SnapshotFormat.TrailerBytes..), blockCount: 1, contentBytes: 3, hash: [1]);
         disk.SetContent(path, content);
         using SnapshotFileReader backup = SnapshotFileReader.OpenBackup(disk.Open(path, FileOpenMode.Read), path);
 
