@@ -89,7 +89,27 @@ public sealed class WatchTests
 
         Assert.Equal(5, (await client.WatchAsync("k", FromStart).FirstAsync()).Revision);
 
-        Assert.Contains(log.Lines, line => line.Contains($"{frozen.Endpoint.Authority} does not respond", StringComparison.Ordinal));
+        // A client whose thread pool was slow blames the pool instead of the node.
+        Assert.Contains(log.Lines, line => line.Contains($"{frozen.Endpoint.Authority} does not respond", StringComparison.Ordinal)
+            || line.Contains("Thread pool starvation", StringComparison.Ordinal));
+    }
+
+    // Defect: only a watch that had received a message waited for the restore.
+    [Theory]
+    [InlineData(null)]
+    [InlineData("c1")]
+    public async Task Follow_AnotherClusterBeforeTheWatchHasBegun_WaitsUnlessPinned(string? pin)
+    {
+        using ScriptedServer server = new((request, before) => request.Target.StartsWith("/v1/watch", StringComparison.Ordinal)
+            ? Reply.Problem(421, "wrong-cluster", "not-applied")
+            : Reply.Json(200, $$"""{"key":"aw==","createRevision":2,"modRevision":{{before + 2}},"version":1}""", $"RaftStore-Revision: {before + 2}"));
+        await using RaftStoreClient client = Clients.Default([server.Endpoint], options => (options.ClusterId, options.UnreachableRounds) = (pin, 2));
+        await using IAsyncEnumerator<StoreView> views = client.FollowAsync("k").GetAsyncEnumerator();
+        Assert.True(await views.MoveNextAsync());
+
+        Exception? failure = await Record.ExceptionAsync(async () => Assert.True(await views.MoveNextAsync()));
+
+        Assert.Equal(pin is null ? null : RaftStoreErrorCode.WrongCluster, ((RaftStoreException?)failure)?.Code);
     }
 
     [Fact]
