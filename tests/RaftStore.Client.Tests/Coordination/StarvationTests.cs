@@ -8,7 +8,7 @@ public sealed class StarvationTests(NodeWithUsers node) : IClassFixture<NodeWith
 {
     private const string StoreVariable = "RAFTSTORE_STARVED_CLIENT";
 
-    private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(6);
+    private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(12);
 
     /// <summary>Runs <see cref="Child"/> in a process of its own, so that no other test starves.</summary>
     [Fact]

@@ -62,7 +62,8 @@ public sealed class RestoreFollowerTests
     {
         using FakeNode clone = new(Restored, 1000);
         using FakeNode own = new(Original, 100);
-        using RaftStoreClient client = New([clone, own], options => options.LastSeenCluster = new(Original, 100));
+        using RaftStoreClient client = New(
+            [clone, own], options => (options.LastSeenCluster, options.RestoreDelay) = (new(Original, 100), TimeSpan.FromMilliseconds(500)));
 
         await client.PutAsync("k", "v");
         await Eventually.PassAsync(TimeSpan.FromSeconds(1));

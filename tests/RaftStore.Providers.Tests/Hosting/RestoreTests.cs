@@ -63,11 +63,14 @@ public sealed class RestoreTests
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(secured), unrelated = await RaftStoreTestCluster.StartAsync(secured);
         await cluster.CreateClient(options => options.Timeout = Eventually.Deadline).PutAsync("mode", "old");
         RaftStoreTestSnapshot backup = await cluster.SaveSnapshotAsync();
-        await cluster.CreateClient(options => options.Timeout = Eventually.Deadline).PutAsync("mode", "lost");
         HostApplicationBuilder builder = TestHosts.Builder(cluster.ConnectionString + ";Timeout=3s");
         builder.AddRaftStoreClient("store");
         using IHost host = await builder.StartAsync();
-        await using IAsyncEnumerator<StoreView> views = host.Get<IRaftStoreClient>().FollowAsync("mode").GetAsyncEnumerator();
+        IRaftStoreClient store = host.Get<IRaftStoreClient>();
+        await Eventually.HoldsAsync("the client connects", async () => await Record.ExceptionAsync(() => store.GetAsync("mode")) is null);
+        await using IAsyncEnumerator<StoreView> views = store.FollowAsync("mode").GetAsyncEnumerator();
+        Assert.True(await views.MoveNextAsync());
+        await cluster.CreateClient(options => options.Timeout = Eventually.Deadline).PutAsync("mode", "lost");
         Assert.True(await views.MoveNextAsync());
         Task<bool> next = views.MoveNextAsync().AsTask();
 

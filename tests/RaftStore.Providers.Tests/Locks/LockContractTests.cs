@@ -188,7 +188,9 @@ public abstract class LockContractTests
 
         cut();
         await using IDistributedSynchronizationHandle next = await rival.AcquireLockAsync("job", Eventually.Deadline);
-        bool wasToldFirst = lost.IsCancellationRequested;
+
+        // The property checks the clock, so this holds even if the whole process was paused.
+        bool wasToldFirst = held.HandleLostToken.IsCancellationRequested;
         TimeSpan toldAfter = await told.Task.WaitAsync(Eventually.Deadline);
         GC.KeepAlive(held); // The Redis provider stops monitoring a handle that has been collected.
 

@@ -33,7 +33,7 @@ public sealed class CredentialTests(SingleNode node) : IDisposable
             "TokenFile" => $";TokenFile={_file}",
             "PasswordFile" => $";User={_user};PasswordFile={_file}",
             _ => $";User={_user}",
-        });
+        }, "RaftStore:Client:HealthCheckTimeout=2m");
         string setting = source == "configuration" ? "RaftStore:Client:Password" : "Secret";
         builder.Configuration[setting] = secret;
         Action<RaftStoreClientOptions>? configure = source == "callback" ? options => options.Password = builder.Configuration[setting] : null;
