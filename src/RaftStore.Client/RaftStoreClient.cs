@@ -71,9 +71,6 @@ public sealed class RaftStoreClient : IRaftStoreClient
     /// <inheritdoc/>
     public IHistoryClient History => _history;
 
-    /// <inheritdoc cref="ClusterIdentity.MayFollow"/>
-    internal bool FollowsRestores => _context.Cluster.MayFollow;
-
     /// <summary>Changes the members and the leader.</summary>
     public MembersClient Members { get; }
 

@@ -63,9 +63,6 @@ public sealed class RaftStoreException(RaftStoreErrorCode code, WriteOutcome out
     /// <summary>Whether the credentials were refused, and the client expects new ones.</summary>
     internal bool AwaitsCredentials { get; init; }
 
-    /// <summary>Whether a watch waits for this error to end. Nodes that lost their data may form an empty cluster until a backup is restored.</summary>
-    internal bool MayPass(bool followsRestores) => IsTransient || (Code == RaftStoreErrorCode.WrongCluster && followsRestores);
-
     internal static string Describe(int status, string? title, string? detail, Uri endpoint) =>
         $"{endpoint.Authority} returned {status}{(string.IsNullOrEmpty(title) ? "" : $" ({title})")}{(string.IsNullOrEmpty(detail) ? "" : $": {detail}")}";
 

@@ -64,7 +64,7 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
             IAsyncEnumerator<StoreView> views = ListAndWatchAsync(client, range, view, caller).GetAsyncEnumerator(caller);
             await using (views.ConfigureAwait(false))
             {
-                while (await HasNextAsync(client, views, hasBegun: view is not null).ConfigureAwait(false))
+                while (await HasNextAsync(views, hasBegun: view is not null).ConfigureAwait(false))
                 {
                     yield return view = views.Current;
                 }
@@ -74,20 +74,17 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
         }
     }
 
-    private static async ValueTask<bool> HasNextAsync(IRaftStoreClient client, IAsyncEnumerator<StoreView> views, bool hasBegun)
+    private static async ValueTask<bool> HasNextAsync(IAsyncEnumerator<StoreView> views, bool hasBegun)
     {
         try
         {
             return await views.MoveNextAsync().ConfigureAwait(false);
         }
-        catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted || (hasBegun && e.MayPass(FollowsRestores(client))))
+        catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted || (hasBegun && e.IsTransient))
         {
             return false;
         }
     }
-
-    private static bool FollowsRestores(IRaftStoreClient client) =>
-        client is ScopedClient scoped ? FollowsRestores(scoped.Parent) : client is RaftStoreClient { FollowsRestores: true };
 
     private static async IAsyncEnumerable<StoreView> ListAndWatchAsync(
         IRaftStoreClient client, KeyRange range, StoreView? before, [EnumeratorCancellation] CancellationToken caller)
@@ -98,7 +95,8 @@ public sealed class StoreView : IReadOnlyDictionary<ByteSequence, StoreEntry>
             yield return view;
         }
 
-        await foreach (WatchUpdate update in client.WatchAsync(range, new WatchOptions { FromRevision = view.Revision + 1 }, caller).ConfigureAwait(false))
+        WatchOptions rest = new() { FromRevision = view.Revision + 1, HasBegun = true };
+        await foreach (WatchUpdate update in client.WatchAsync(range, rest, caller).ConfigureAwait(false))
         {
             yield return view = view.After(update);
         }

@@ -30,6 +30,9 @@ public sealed class WatchOptions
 
     /// <summary>Ends the watch with a <see cref="RaftStoreException"/> if no node has served it for this long; null keeps trying.</summary>
     public TimeSpan? MaxOutage { get; init; }
+
+    /// <summary>True if the watch continues a listing. It then waits for an outage to end even before its first message.</summary>
+    internal bool HasBegun { get; init; }
 }
 
 /// <summary>All changes of one revision that a watch reports.</summary>

@@ -20,7 +20,7 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
     public async IAsyncEnumerable<WatchUpdate> RunAsync(Task<long>? present, [EnumeratorCancellation] CancellationToken caller)
     {
         long from = options.FromRevision ?? await WaitAsync(present!, caller).ConfigureAwait(false) + 1;
-        bool hasBegun = present is not null;
+        bool hasBegun = present is not null || options.HasBegun;
         for (NodeEndpoint? broken = null; ;)
         {
             ApiResponse head = await OpenAsync(from, hasBegun, broken, caller).ConfigureAwait(false);
@@ -93,6 +93,9 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
         }
     }
 
+    /// <summary>Whether a watch waits for this error to end. Nodes that lost their data may form an empty cluster until a backup is restored.</summary>
+    private bool Outlasts(RaftStoreException error) => error.IsTransient || (error.Code == RaftStoreErrorCode.WrongCluster && context.Cluster.MayFollow);
+
     /// <summary>Opens the stream. If the watch has already begun, retries transient errors for up to <see cref="WatchOptions.MaxOutage"/>.</summary>
     private async Task<ApiResponse> OpenAsync(long from, bool hasBegun, NodeEndpoint? broken, CancellationToken caller)
     {
@@ -112,7 +115,7 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
 
                 return head.Stream is null ? throw head.ToException() : head;
             }
-            catch (RaftStoreException e) when (hasBegun && e.MayPass(context.Cluster.MayFollow) && !(context.Now - since >= options.MaxOutage))
+            catch (RaftStoreException e) when (hasBegun && Outlasts(e) && !(context.Now - since >= options.MaxOutage))
             {
                 ClientLog.WatchInterrupted(context.Log, (context.Now - since).TotalSeconds, e.Message);
             }

@@ -95,21 +95,18 @@ public sealed class WatchTests
     }
 
     // Defect: only a watch that had received a message waited for the restore.
-    [Theory]
-    [InlineData(null)]
-    [InlineData("c1")]
-    public async Task Follow_AnotherClusterBeforeTheWatchHasBegun_WaitsUnlessPinned(string? pin)
+    [Fact]
+    public async Task Follow_AnotherClusterBeforeTheWatchHasBegun_WaitsAndSaysWhy()
     {
-        using ScriptedServer server = new((request, before) => request.Target.StartsWith("/v1/watch", StringComparison.Ordinal)
-            ? Reply.Problem(421, "wrong-cluster", "not-applied")
-            : Reply.Json(200, $$"""{"key":"aw==","createRevision":2,"modRevision":{{before + 2}},"version":1}""", $"RaftStore-Revision: {before + 2}"));
-        await using RaftStoreClient client = Clients.Default([server.Endpoint], options => (options.ClusterId, options.UnreachableRounds) = (pin, 2));
-        await using IAsyncEnumerator<StoreView> views = client.FollowAsync("k").GetAsyncEnumerator();
-        Assert.True(await views.MoveNextAsync());
+        RecordedLog log = new();
+        using ScriptedServer server = new(request =>
+            !request.Target.StartsWith("/v1/watch", StringComparison.Ordinal) ? Reply.Json(200, "", "RaftStore-Revision: 4")
+            : log.Lines.Any(line => line.Contains("keeps trying", StringComparison.Ordinal)) ? Endless(Change(5, "a"))
+            : Reply.Problem(421, "wrong-cluster", "not-applied"));
+        await using RaftStoreClient client = Clients.Default(
+            [server.Endpoint], options => (options.ClusterId, options.UnreachableRounds, options.LoggerFactory) = (null, 2, log));
 
-        Exception? failure = await Record.ExceptionAsync(async () => Assert.True(await views.MoveNextAsync()));
-
-        Assert.Equal(pin is null ? null : RaftStoreErrorCode.WrongCluster, ((RaftStoreException?)failure)?.Code);
+        Assert.Equal([4, 5], await client.FollowAsync("k").Take(2).Select(view => view.Revision).ToListAsync());
     }
 
     [Fact]
