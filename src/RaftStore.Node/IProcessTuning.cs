@@ -9,6 +9,7 @@ public interface IProcessTuning
     void CollectGarbage();
 
     /// <summary>Called up to four times a second on the event loop's thread. This method must not throw or block.</summary>
-    /// <param name="activeClients">The number of client connections that sent data since the last call.</param>
+    /// <param name="activeClients">The number of client connections that sent data since the last call, or the most requests that waited at once in that
+    /// time, whichever is higher.</param>
     void OnLoadSampled(int activeClients);
 }

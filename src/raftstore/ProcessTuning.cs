@@ -11,11 +11,15 @@ namespace RaftStore.Daemon;
 /// policy gives lower latency. See ADR 18.</remarks>
 internal sealed partial class ProcessTuning : IProcessTuning
 {
-    /// <summary>The average number of active clients at or above which batching saves CPU time.</summary>
-    private const double Many = 4;
+    /// <summary>Batching saves CPU time from four active clients on. The threshold is lower, because a moving average only approaches a steady value.</summary>
+    private const double Many = 3.5;
 
-    /// <summary>The default policy returns below this average. The gap to <see cref="Many"/> prevents flapping.</summary>
-    private const double Few = 2;
+    /// <summary>The default policy returns below this average. The gap to <see cref="Many"/> prevents flapping. A lone client counts as two while any watch
+    /// is open, because the watches share one waiting request.</summary>
+    private const double Few = 2.5;
+
+    /// <summary>The most that one sample counts, so that a single burst neither switches the policy nor holds it for long.</summary>
+    private const int MaxSample = 8;
 
     private const int OtherPolicy = 0;
     private const int BatchPolicy = 3;
@@ -35,7 +39,7 @@ internal sealed partial class ProcessTuning : IProcessTuning
 
     public void OnLoadSampled(int activeClients)
     {
-        _clients += (activeClients - _clients) / 4;
+        _clients += (Math.Min(activeClients, MaxSample) - _clients) / 4;
         bool isBatch = _clients >= (IsBatch ? Few : Many);
         if (isBatch == IsBatch)
         {

@@ -190,13 +190,13 @@ public sealed class NodeRuntime : IDisposable
     {
         while (!_isStopping && !IsFatal)
         {
+            SampleLoad();
             _replica.RunOnce(_clock.NowMs, _clock);
             if (_log.HasWork && !WriteOrDelegate())
             {
                 return false;
             }
 
-            SampleLoad();
             _replica.WaitForInput(_replica.HasWork ? 0 : SleepMs());
         }
 
@@ -220,6 +220,7 @@ public sealed class NodeRuntime : IDisposable
 
     private void SampleLoad()
     {
+        _clients.NoteWaiting(_replica.Waiters);
         if (_tuning is not null && Environment.TickCount64 >= _nextLoadSampleMs)
         {
             _nextLoadSampleMs = Environment.TickCount64 + LoadSampleMs;

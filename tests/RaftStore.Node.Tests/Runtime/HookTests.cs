@@ -1,3 +1,4 @@
+using System.Threading.Channels;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
@@ -10,6 +11,8 @@ namespace RaftStore.Node.Tests.Runtime;
 
 public sealed class HookTests
 {
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+
     [Fact]
     public void Observer_Write_GetsItsSyncCommitAndApplyDurations()
     {
@@ -105,17 +108,37 @@ public sealed class HookTests
 
         cluster.Machines[0].Start(tuning);
 
-        Assert.Equal(0, await tuning.FirstSample.Task.WaitAsync(TimeSpan.FromSeconds(30)));
+        Assert.Equal(0, await tuning.NextSampleAsync(_ => true));
+    }
+
+    // Defect: only connections counted. So the many requests of one gRPC connection ran without SCHED_BATCH, and took about 15 % more CPU time.
+    [Fact]
+    public async Task Tuning_RequestsWait_CountAsClientsUntilTheyEnd()
+    {
+        RecordingTuning tuning = new();
+        using ThreadedCluster cluster = new(1);
+        cluster.Machines[0].Start(tuning);
+        ThreadedCluster.Machine leader = await cluster.LeaderAsync().WaitAsync(Limit);
+        leader.Runtime!.LogStallMs = 600_000;
+
+        Task[] writes = [.. Enumerable.Range(0, 8).Select(_ => leader.Replica.WriteAsync(TestCluster.Put("a", "1"), NodeClock.SystemMs + 600_000).AsTask())];
+
+        Assert.Equal(8, await tuning.NextSampleAsync(clients => clients >= 8));
+        leader.Runtime.LogStallMs = 0;
+        await Task.WhenAll(writes).WaitAsync(Limit);
+        await tuning.NextSampleAsync(clients => clients == 0);
     }
 
     private sealed class RecordingTuning : IProcessTuning
     {
-        public int Collections { get; private set; }
+        private readonly Channel<int> _samples = Channel.CreateUnbounded<int>();
 
-        public TaskCompletionSource<int> FirstSample { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        public int Collections { get; private set; }
 
         public void CollectGarbage() => Collections++;
 
-        public void OnLoadSampled(int activeClients) => FirstSample.TrySetResult(activeClients);
+        public void OnLoadSampled(int activeClients) => _samples.Writer.TryWrite(activeClients);
+
+        public Task<int> NextSampleAsync(Func<int, bool> matches) => _samples.Reader.ReadAllAsync().FirstAsync(matches).AsTask().WaitAsync(Limit);
     }
 }

@@ -13,8 +13,11 @@ public sealed class ProcessTuningTests
     private const int OtherPolicy = 0;
     private const int BatchPolicy = 3;
 
+    // Defect: the average of four steady clients never reached the threshold of four.
     [Theory]
     [InlineData(64, true)]
+    [InlineData(4, true)]
+    [InlineData(3, false)]
     [InlineData(1, false)]
     public void IsBatch_OnlyWithManyClients(int clients, bool expected)
     {
@@ -27,16 +30,30 @@ public sealed class ProcessTuningTests
         Assert.False(tuning.IsBatch);
     }
 
-    [Fact]
-    public void IsBatch_ALittleLessLoad_Stays()
+    // Two is a lone client while a watch is open.
+    [Theory]
+    [InlineData(3, true)]
+    [InlineData(2, false)]
+    public void IsBatch_LessLoad_StaysDownToThreeClients(int clients, bool expected)
     {
         ProcessTuning tuning = new();
         Sample(tuning, 64);
 
-        Sample(tuning, 3);
+        Sample(tuning, clients);
 
-        Assert.True(tuning.IsBatch);
+        Assert.Equal(expected, tuning.IsBatch);
         Sample(tuning, 0);
+    }
+
+    [Fact]
+    public void IsBatch_OneBurstOfALoneClient_StaysOff()
+    {
+        ProcessTuning tuning = new();
+        Sample(tuning, 1);
+
+        tuning.OnLoadSampled(1000);
+
+        Assert.False(tuning.IsBatch);
     }
 
     // The tests may have been started with a policy of their own, and that one must stay.
