@@ -4,7 +4,7 @@
 #
 #   scripts/golden.sh NAME
 #
-# It writes tests/RaftStore.Cluster.Tests/Golden/NAME.tar.gz, and needs curl. Run
+# It writes tests/RaftStore.Server.Tests/Cluster/Golden/NAME.tar.gz, and needs curl. Run
 # it for each release and each new rules version. CHECKOUT=DIR records the build
 # of another checkout. PORT=N uses the ports N and N+1; the default is 7490.
 set -euo pipefail
@@ -142,6 +142,6 @@ call root GET '/v1/kv?prefix=' >"$work/keys.json"
 call root GET /v1/status >"$work/status.json"
 curl -fsS -u root:secret -o "$work/backup.snap" "$url/v1/snapshot"
 stop
-mkdir -p "$REPO/tests/RaftStore.Cluster.Tests/Golden"
-tar -C "$work" --owner=0 --group=0 --numeric-owner -czf "$REPO/tests/RaftStore.Cluster.Tests/Golden/$1.tar.gz" data keys.json status.json backup.snap
-say "Wrote tests/RaftStore.Cluster.Tests/Golden/$1.tar.gz"
+mkdir -p "$REPO/tests/RaftStore.Server.Tests/Cluster/Golden"
+tar -C "$work" --owner=0 --group=0 --numeric-owner -czf "$REPO/tests/RaftStore.Server.Tests/Cluster/Golden/$1.tar.gz" data keys.json status.json backup.snap
+say "Wrote tests/RaftStore.Server.Tests/Cluster/Golden/$1.tar.gz"

@@ -24,11 +24,7 @@ if [[ ${1:-} == -h || ${1:-} == --help ]]; then
 fi
 
 require_dotnet
-project="$REPO/src/RaftStore.Simulation"
-if [[ ${1:-} == --client ]]; then
-  project="$REPO/tests/RaftStore.ClientSimulation"
-  shift
-fi
+project="$REPO/tests/RaftStore.Simulation"
 with_build_lock quietly dotnet_build "$project" -c Release
 
 # Compiling the framework's code for this processor makes many runs faster by about a seventh. But it takes half a second at the start, which a single

@@ -16,7 +16,6 @@ using RaftStore.Kvctl.Locks;
 using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Mirroring;
 using RaftStore.Kvctl.Sessions;
-using RaftStore.Kvctl.Sim;
 using RaftStore.Kvctl.Snapshots;
 using RaftStore.Kvctl.Terminal;
 
@@ -47,7 +46,7 @@ internal static class CommandRunner
         },
         {
             "Local cluster and tests",
-            ClusterCommand.Create(RunAsync), ChaosCommand.Create(), BenchCommand.Create(), CheckCommand.Create(), SimCommand.Create()
+            ClusterCommand.Create(RunAsync), ChaosCommand.Create(), BenchCommand.Create(), CheckCommand.Create()
         },
         { "kvctl itself", ContextCommand.Create(), CompletionCommand.Create(), CommandHelp.CreateOptions() },
     };

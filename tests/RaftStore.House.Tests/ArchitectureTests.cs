@@ -17,7 +17,7 @@ public sealed class ArchitectureTests
     private const string NodeHost = @"RaftStore\.Cluster\.Hosting\.NodeHost\b";
 
     /// <summary>The simulator is a program too.</summary>
-    private static readonly string[] Programs = ["raftstore", "kvctl", "RaftStore.Simulation"];
+    private static readonly string[] Programs = ["raftstore", "kvctl"];
 
     private static readonly Regex ProcessControl = new(
         @"System\.Environment::(Exit|FailFast|set_ExitCode)\(|PosixSignalRegistration::Create|::add_(CancelKeyPress|ProcessExit)|::UseConsoleLifetime");

@@ -97,7 +97,7 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
 
     private Task<ProcessResult> SimulateAsync(string? mutant, IReadOnlyList<string> seeds)
     {
-        string program = Path.Combine(repository, "src/RaftStore.Simulation/bin/Mutants/net10.0/RaftStore.Simulation.dll");
+        string program = Path.Combine(repository, "tests/RaftStore.Simulation/bin/Mutants/net10.0/RaftStore.Simulation.dll");
         return ProcessResult.RunAsync(repository, mutant, MaxHeapBytes, MaxSilence, [program, "--until-failure", .. seeds]);
     }
 

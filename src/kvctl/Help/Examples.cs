@@ -367,12 +367,6 @@ internal static class Examples
         # Check the local cluster while nodes crash, hang and lose the network
         kvctl check --duration 120s --chaos kill,pause,partition
 
-        # Show one simulated run
-        kvctl sim --seed 7
-
-        # Search 100 runs for a bug
-        kvctl sim --seeds 100
-
         # Save a cluster under a name
         kvctl context add prod --endpoints https://10.0.0.1:7400,https://10.0.0.2:7400 --cacert ca.crt
 

@@ -48,7 +48,7 @@ public sealed class EtcdFileFuzzTests
 
     private static byte[] Sample()
     {
-        string path = Path.Combine(Repository.Root, "tests/Kvctl.Tests/Snapshots/Files/etcd-3.5.30.db.gz");
+        string path = Path.Combine(Repository.Root, "tests/RaftStore.Server.Tests/Kvctl/Snapshots/Files/etcd-3.5.30.db.gz");
         using GZipStream file = new(File.OpenRead(path), CompressionMode.Decompress);
         using MemoryStream bytes = new();
         file.CopyTo(bytes);

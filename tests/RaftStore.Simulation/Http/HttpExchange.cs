@@ -1,0 +1,217 @@
+using System.Diagnostics.CodeAnalysis;
+using System.IO.Pipelines;
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Extensions.Primitives;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Http;
+
+/// <summary>One HTTP request on its way to a node, and the response on its way back. As with TCP, each direction keeps its order, and a cut link delivers
+/// late. So a request may arrive long after the client has given up on it.</summary>
+[SuppressMessage("Design", "CA1001:Types that own disposable fields should be disposable", Justification = "The token source has no timer.")]
+internal sealed class HttpExchange(ClientMachine client, SimulatedServers servers, HttpRequestMessage request, int faultsPerMille)
+{
+    private const long MaxLatencyUs = 500;
+    private const long ConnectTimeoutUs = 1_000_000;
+
+    private static readonly PipeOptions Inline =
+        new(readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: 0, useSynchronizationContext: false);
+
+    private readonly SimulatedMachine _node = servers.NodeAt(request.RequestUri!);
+    private readonly TaskCompletionSource<HttpResponseMessage> _head = new();
+    private readonly Pipe _body = new(Inline);
+    private readonly CancellationTokenSource _aborted = new();
+    private readonly Direction _toNode = new();
+    private readonly Direction _toClient = new();
+    private SimulatedHost? _host;
+    private bool _hasEnded;
+
+    private RandomStream Random => client.Random;
+
+    public static bool IsProbe(HttpRequestMessage request) => request.RequestUri!.PathAndQuery == "/livez";
+
+    /// <summary>Sends the request. Fails as <see cref="SocketsHttpHandler"/> does.</summary>
+    public async Task<HttpResponseMessage> SendAsync(CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        await using CancellationTokenRegistration cancelling =
+            cancellationToken.Register(() => client.Schedule(1, () => Break(new OperationCanceledException(cancellationToken))));
+
+        // A request fails before it is sent only if it needs a new connection.
+        bool isCut = client.CutForUs(_node) > 0;
+        if ((isCut || !_node.IsUp) && Random.OneIn(2))
+        {
+            SocketException cause = new((int)(isCut ? SocketError.TimedOut : SocketError.ConnectionRefused));
+            client.Schedule(isCut ? ConnectTimeoutUs : MaxLatencyUs, () => Break(new HttpRequestException(HttpRequestError.ConnectionError, null, cause)));
+            return await _head.Task;
+        }
+
+        MemoryStream content = new();
+        await (request.Content?.CopyToAsync(content, CancellationToken.None) ?? Task.CompletedTask);
+        bool isReset = client.AreRequestsReset && !IsProbe(request);
+        if ((_host = isReset ? null : _node.Host) is { } host)
+        {
+            CancellationTokenRegistration dying = host.Ended.Register(() => ToClient(Reset));
+            HttpRequestFeature head = ReadHead(content);
+            ToNode(() => host.Start(async () =>
+            {
+                await ServeAsync(host, head);
+                dying.Unregister();
+            }));
+        }
+        else
+        {
+            ToClient(Reset);
+        }
+
+        return await _head.Task;
+    }
+
+    private HttpRequestFeature ReadHead(MemoryStream content)
+    {
+        Uri address = request.RequestUri!;
+        content.Position = 0;
+        HttpRequestFeature head = new()
+        {
+            Method = request.Method.Method,
+            Protocol = HttpProtocol.Http11,
+            RawTarget = address.PathAndQuery,
+            QueryString = address.Query,
+            Body = content,
+        };
+        foreach ((string name, IEnumerable<string> values) in request.Headers.Concat(request.Content?.Headers.AsEnumerable() ?? []))
+        {
+            head.Headers[name] = string.Join(", ", values);
+        }
+
+        head.Headers.ContentLength = request.Content is null ? null : content.Length;
+        return head;
+    }
+
+    private async Task ServeAsync(SimulatedHost host, HttpRequestFeature head)
+    {
+        ServerResponse response = new(Send, abort: () => ToClient(Reset)) { CanHaveBody = head.Headers.ContentLength > 0, RequestAborted = _aborted.Token };
+        FeatureCollection features = new();
+        features.Set<IHttpRequestFeature>(head);
+        features.Set<IHttpConnectionFeature>(new HttpConnectionFeature { RemoteIpAddress = new IPAddress([10, 0, 1, (byte)client.Number]) });
+        features.Set<IHttpResponseFeature>(response);
+        features.Set<IHttpResponseBodyFeature>(response);
+        features.Set<IHttpRequestLifetimeFeature>(response);
+        features.Set<IHttpRequestBodyDetectionFeature>(response);
+        await servers.ServeAsync(host, new DefaultHttpContext(features));
+        await response.CompleteAsync();
+        client.World.Trace.Note(response.StatusCode);
+        ToClient(() => End(error: null));
+    }
+
+    private void Send(ServerResponse response, byte[] bytes)
+    {
+        // An aborted request must not look like an empty response.
+        if (_aborted.IsCancellationRequested)
+        {
+            return;
+        }
+
+        if (!response.HasStarted)
+        {
+            HttpResponseMessage message =
+                new((HttpStatusCode)response.StatusCode) { Version = request.Version, Content = new StreamContent(_body.Reader.AsStream()) };
+            foreach ((string name, StringValues values) in response.Headers)
+            {
+                _ = message.Headers.TryAddWithoutValidation(name, $"{values}") || message.Content.Headers.TryAddWithoutValidation(name, $"{values}");
+            }
+
+            ToClient(() => _head.TrySetResult(message));
+        }
+
+        // A stream may break in the middle of an event.
+        foreach (byte[] packet in bytes.Chunk(1 + (Random.OneIn(4) ? bytes.Length / 2 : bytes.Length)))
+        {
+            ToClient(() => _ = ReceiveAsync(packet));
+        }
+    }
+
+    private async Task ReceiveAsync(byte[] packet)
+    {
+        if (!_hasEnded && (await _body.Writer.WriteAsync(packet)).IsCompleted)
+        {
+            // The client has disposed of the response.
+            Reset();
+        }
+    }
+
+    private void Reset() => Break(new HttpRequestException(HttpRequestError.ResponseEnded, null, new IOException("The connection was reset.")));
+
+    /// <summary>Fails the request on the client's machine, and tells the node.</summary>
+    private void Break(Exception error)
+    {
+        if (!_hasEnded)
+        {
+            if (_host is { } host)
+            {
+                ToNode(() => host.Start(() =>
+                {
+                    Abort();
+                    return Task.CompletedTask;
+                }));
+            }
+
+            End(error);
+        }
+    }
+
+    private void Abort() => _aborted.Cancel();
+
+    private void End(Exception? error)
+    {
+        if (!_hasEnded)
+        {
+            _hasEnded = true;
+            _body.Writer.Complete(error is null ? null : new IOException(error.Message, error));
+            _head.TrySetException(error ?? new SimulationFailureException("a response has no head"));
+        }
+    }
+
+    private void ToNode(Action arrive) => Transmit(_toNode, arrive, (delayUs, deliver) => client.World.Events.After(delayUs, deliver));
+
+    private void ToClient(Action arrive) => Transmit(_toClient, arrive, client.Schedule);
+
+    private void Transmit(Direction direction, Action arrive, Action<long, Action> schedule)
+    {
+        SimulatedWorld world = client.World;
+        long delayUs = client.CutForUs(_node) + Random.Between(50, MaxLatencyUs);
+        if (!direction.IsLost && !world.IsHealed && Random.PerMille(faultsPerMille))
+        {
+            // The packet is late, or the connection is dead. The client learns that from a reset, or from a ping without a response.
+            long faultUs = Random.Between(1, Random.OneIn(2) ? 5_000 : 1000 * ClientNemesis.MaxFaultMs);
+            delayUs = Math.Max(delayUs, faultUs);
+            if (direction.IsLost = Random.OneIn(2))
+            {
+                client.Schedule(faultUs, Reset);
+            }
+        }
+
+        if (!direction.IsLost)
+        {
+            direction.LastArrivalUs = Math.Max(direction.LastArrivalUs, world.Events.NowUs + delayUs);
+            direction.InFlight.Enqueue(arrive);
+
+            // Events of the same time run in random order, so each delivers the oldest packet.
+            schedule(direction.LastArrivalUs - world.Events.NowUs, () => direction.InFlight.Dequeue()());
+        }
+    }
+
+    private sealed class Direction
+    {
+        public Queue<Action> InFlight { get; } = [];
+
+        public long LastArrivalUs { get; set; }
+
+        public bool IsLost { get; set; }
+    }
+}

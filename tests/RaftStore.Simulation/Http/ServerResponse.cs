@@ -1,0 +1,80 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Http.Features;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Http;
+
+/// <summary>What Kestrel provides for one response. The client is never slow to read, so a flush does not wait.</summary>
+/// <param name="send">Receives the bytes of each flush. The first call also sends the status and the headers.</param>
+/// <param name="abort">Resets the request's stream.</param>
+internal sealed class ServerResponse(Action<ServerResponse, byte[]> send, Action abort)
+    : HttpResponseFeature, IHttpResponseBodyFeature, IHttpRequestLifetimeFeature, IHttpRequestBodyDetectionFeature
+{
+    private readonly Stack<Func<Task>> _completed = [];
+    private bool _hasStarted;
+
+    public override bool HasStarted => _hasStarted;
+
+    public bool CanHaveBody { get; init; }
+
+    public CancellationToken RequestAborted { get; set; }
+
+    public PipeWriter Writer => field ??= new BodyWriter(this);
+
+    public Stream Stream => Writer.AsStream();
+
+    public override void OnCompleted(Func<object, Task> callback, object state) => _completed.Push(() => callback(state));
+
+    public void Abort() => abort();
+
+    public async Task StartAsync(CancellationToken cancellationToken = default) => await Writer.FlushAsync(cancellationToken);
+
+    /// <summary>Sends the rest of the response, and releases what the request has held.</summary>
+    public async Task CompleteAsync()
+    {
+        await Writer.FlushAsync(CancellationToken.None);
+        while (_completed.TryPop(out Func<Task>? callback))
+        {
+            await callback();
+        }
+    }
+
+    public void DisableBuffering() => throw new NotSupportedException();
+
+    public Task SendFileAsync(string path, long offset, long? count, CancellationToken cancellationToken = default) => throw new NotSupportedException();
+
+    private void Send(byte[] bytes)
+    {
+        send(this, bytes);
+        _hasStarted = true;
+    }
+
+    private sealed class BodyWriter(ServerResponse response) : PipeWriter
+    {
+        private readonly ArrayBufferWriter<byte> _buffer = new();
+
+        public override bool CanGetUnflushedBytes => true;
+
+        public override long UnflushedBytes => _buffer.WrittenCount;
+
+        public override void Advance(int bytes) => _buffer.Advance(bytes);
+
+        public override Memory<byte> GetMemory(int sizeHint = 0) => _buffer.GetMemory(sizeHint);
+
+        public override Span<byte> GetSpan(int sizeHint = 0) => _buffer.GetSpan(sizeHint);
+
+        public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
+        {
+            response.Send(_buffer.WrittenSpan.ToArray());
+            _buffer.ResetWrittenCount();
+            return new(new FlushResult(isCanceled: false, isCompleted: response.RequestAborted.IsCancellationRequested));
+        }
+
+        public override void CancelPendingFlush() => throw new NotSupportedException();
+
+        public override void Complete(Exception? exception = null) => throw new NotSupportedException();
+    }
+}
