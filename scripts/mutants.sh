@@ -6,8 +6,7 @@
 #
 #   NAME       only these bugs; all by default. The seed recorded for a bug runs
 #              first, then seeds 1 to 200. Exits with 6 if a bug survives
-#   --anew     starts at seed 1, whatever is recorded
-#   --record   the same, and records the first seed that detected the bug
+#   --record   records the seed that detected a bug, if that has changed
 #   --within N tries at most N seeds for each bug, instead of 200
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -18,11 +17,11 @@ fi
 
 tool="$REPO/tests/RaftStore.Mutants"
 
-# The build takes minutes, so the arguments are checked before it.
+# The build takes a while, so the arguments are checked before it.
 check_arguments() {
   while (($# > 0)); do
     case $1 in
-      --anew | --record) ;;
+      --record) ;;
       --within)
         [[ ${2:-} =~ ^[1-9][0-9]{0,8}$ ]] || die "$USAGE" "--within needs a number of seeds, not '${2:-}'."
         shift
@@ -34,27 +33,11 @@ check_arguments() {
   done
 }
 
-# Mutants change no signature. So the tests are not compiled again: a copy of their ordinary build gets the libraries with mutants.
-copy_with_mutants() {
-  local library
-  rm -rf "$1/Mutants"
-  cp -R "$1/Release" "$1/Mutants"
-  for library in "$REPO"/src/kvctl/bin/Mutants/net10.0/{kvctl,RaftStore.*}.dll; do
-    [[ ! -e $1/Mutants/net10.0/${library##*/} ]] || cp "$library" "$1/Mutants/net10.0/"
-  done
-}
-
 # The build with mutants goes to bin/Mutants and obj/Mutants of each project, next to the ordinary one.
 build_mutants() {
-  local options=(--no-restore -nodeReuse:false) tests project
   say "Building with the bugs in place …"
   quietly dotnet restore "$REPO/RaftStore.sln" -v quiet
-  quietly dotnet_build "$tool" -c Release "${options[@]}"
-  tests=$(dotnet "$tool/bin/Release/net10.0/RaftStore.Mutants.dll" projects)
-  MUTANTS_TESTS=$tests quietly dotnet_build "$tool/Woven.targets" -c Mutants "${options[@]}"
-  for project in ${tests//;/ }; do
-    copy_with_mutants "$REPO/tests/$project/bin"
-  done
+  quietly dotnet_build "$tool/Woven.targets" --no-restore
 }
 
 check_arguments "$@"

@@ -5,8 +5,9 @@ namespace RaftStore.Mutants;
 /// <param name="Incident">What happened in the system that had this bug.</param>
 /// <param name="Edits">What it changes. The changed code asks at run time whether the mutant is on.</param>
 /// <param name="Test">The test that must notice it; null if the simulator must.</param>
-/// <param name="Seed">The first seed that noticed it, as last recorded; 0 for none, or if a test must notice it.</param>
-public sealed record KnownMutant(string Name, string Incident, IReadOnlyList<Edit> Edits, NamedTest? Test, ulong Seed);
+/// <param name="Scenario">The scenario of the simulator that must notice it, unless a test must.</param>
+/// <param name="Seed">A seed that noticed it, as last recorded; 0 for none, or if a test must notice it.</param>
+public sealed record KnownMutant(string Name, string Incident, IReadOnlyList<Edit> Edits, NamedTest? Test, string Scenario, ulong Seed);
 
 /// <summary>Whole lines of a source file, and their replacement.</summary>
 /// <param name="Path">The file, from the repository's root, with forward slashes.</param>

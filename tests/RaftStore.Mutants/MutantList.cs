@@ -7,7 +7,8 @@ namespace RaftStore.Mutants;
 /// = name
 /// What happened, in a sentence or two, on one or more lines.
 /// test: Project Test_Name       (if a test must notice it, not the simulator)
-/// seed: 7                       (the first seed that noticed it)
+/// scenario: leases              (if that scenario must notice it, not the main one)
+/// seed: 7                       (a seed that noticed it)
 /// @@ src/Some/File.cs
 ///  a line that stays
 /// -a line that is removed
@@ -19,6 +20,7 @@ public static class MutantList
     private const string HeadOfMutant = "= ";
     private const string HeadOfEdit = "@@ ";
     private const string HeadOfTest = "test: ";
+    private const string HeadOfScenario = "scenario: ";
     private const string HeadOfSeed = "seed: ";
 
     /// <summary>The folder of the lists, from the repository's root.</summary>
@@ -66,6 +68,7 @@ public static class MutantList
         private readonly List<string> _incident = [];
         private readonly List<(string Path, List<string> Original, List<string> Replacement)> _edits = [];
         private NamedTest? _test;
+        private string _scenario = "cluster";
         private ulong _seed;
 
         public required string Name { get; init; }
@@ -91,7 +94,7 @@ public static class MutantList
                 : !edits.Any(edit => edit.Replacement.Contains(condition, StringComparison.Ordinal)) ? condition
                 : null;
             return lack is null
-                ? new KnownMutant(Name, string.Join(' ', _incident), edits, _test, _seed)
+                ? new KnownMutant(Name, string.Join(' ', _incident), edits, _test, _scenario, _seed)
                 : throw new FormatException($"{listName}: mutant '{Name}' lacks {lack}");
         }
 
@@ -102,6 +105,12 @@ public static class MutantList
                 string[] words = line[HeadOfTest.Length..].Split(' ', StringSplitOptions.RemoveEmptyEntries);
                 _test = words.Length == 2 ? new NamedTest(words[0], words[1]) : null;
                 return _test is not null;
+            }
+
+            if (line.StartsWith(HeadOfScenario, StringComparison.Ordinal))
+            {
+                _scenario = line[HeadOfScenario.Length..].Trim();
+                return true;
             }
 
             if (line.StartsWith(HeadOfSeed, StringComparison.Ordinal))

@@ -1,26 +1,24 @@
 using RaftStore.Mutants;
 
 // Usage: RaftStore.Mutants weave PROJECT TARGET    called by the build of the configuration "Mutants"
-//        RaftStore.Mutants projects                the test projects that must notice some mutant, with semicolons between them
-//        RaftStore.Mutants run [--anew] [--record] [--within N] [NAME …]
+//        RaftStore.Mutants run [--record] [--within N] [NAME …]
 try
 {
     string repository = Repository.Root;
-    switch (args)
+    IReadOnlyList<KnownMutant> all = MutantList.ReadAll(repository);
+    if (args is ["weave", var project, var target])
     {
-        case ["weave", var project, var target]:
-            Weaver.WeaveProject(repository, Path.GetFullPath(project), Path.GetFullPath(target), MutantList.ReadAll(repository));
-            return 0;
-        case ["projects"]:
-            Console.WriteLine(string.Join(';', MutantList.ReadAll(repository).Select(mutant => mutant.Test?.Project).OfType<string>().Distinct()));
-            return 0;
-        case ["run", ..]:
-            return RunOptions.TryParse(args[1..], MutantList.ReadAll(repository)) is { } options
-                ? await new MutantRunner(repository, options, Console.Out).RunAsync()
-                : Refuse("run [--anew] [--record] [--within N] [NAME …]: N must be a whole number above 0, and every name must be in a list");
-        default:
-            return Refuse("usage: weave PROJECT TARGET, or projects, or run [--anew] [--record] [--within N] [NAME …]");
+        Weaver.WeaveProject(repository, Path.GetFullPath(project), Path.GetFullPath(target), all);
+        return 0;
     }
+
+    if (args is ["run", ..] && RunOptions.TryParse(args[1..], all) is { } options)
+    {
+        using MutantRunner runner = new(repository, options, Console.Out);
+        return await runner.RunAsync();
+    }
+
+    return Refuse("usage: weave PROJECT TARGET, or run [--record] [--within N] [NAME …]. N must be above 0, and every name must be in a list.");
 }
 catch (FormatException wrong)
 {

@@ -5,9 +5,8 @@ namespace RaftStore.Mutants;
 /// <summary>The options of a run.</summary>
 /// <param name="Mutants">The mutants to run.</param>
 /// <param name="Within">Maximum number of seeds to try for each.</param>
-/// <param name="Anew">Whether to start at seed 1; otherwise the recorded seed comes first.</param>
-/// <param name="Record">Whether to write the first seed that noticed into the lists.</param>
-public sealed record RunOptions(IReadOnlyList<KnownMutant> Mutants, ulong Within, bool Anew, bool Record)
+/// <param name="Record">Whether to write the seed that noticed into the lists, if it is not the recorded one.</param>
+public sealed record RunOptions(IReadOnlyList<KnownMutant> Mutants, ulong Within, bool Record)
 {
     /// <summary>The simulator must notice every mutant within this many seeds.</summary>
     public const ulong DefaultWithin = 200;
@@ -15,17 +14,14 @@ public sealed record RunOptions(IReadOnlyList<KnownMutant> Mutants, ulong Within
     /// <summary>Reads a command line; null if it is not valid.</summary>
     public static RunOptions? TryParse(IReadOnlyList<string> words, IReadOnlyList<KnownMutant> all)
     {
-        RunOptions options = new(all, DefaultWithin, Anew: false, Record: false);
+        RunOptions options = new(all, DefaultWithin, Record: false);
         List<KnownMutant> named = [];
         for (int i = 0; i < words.Count; i++)
         {
             switch (words[i])
             {
-                case "--anew":
-                    options = options with { Anew = true };
-                    break;
                 case "--record":
-                    options = options with { Anew = true, Record = true };
+                    options = options with { Record = true };
                     break;
                 case "--within" when i + 1 < words.Count && ulong.TryParse(words[i + 1], NumberStyles.None, CultureInfo.InvariantCulture, out ulong within)
                     && within > 0:

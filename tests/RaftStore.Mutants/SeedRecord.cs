@@ -1,6 +1,6 @@
 namespace RaftStore.Mutants;
 
-/// <summary>Records in the lists which seed first noticed a mutant.</summary>
+/// <summary>Records in the lists which seed noticed a mutant.</summary>
 public static class SeedRecord
 {
     /// <summary>Writes the seed into the list that has the mutant.</summary>

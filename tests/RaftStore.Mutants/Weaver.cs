@@ -3,11 +3,26 @@ namespace RaftStore.Mutants;
 /// <summary>Weaves mutants into source files: the files on disk stay as they are, and the build compiles the copies.</summary>
 public static class Weaver
 {
-    /// <summary>The environment variable that names the mutant to switch on.</summary>
-    public const string Variable = "RAFTSTORE_MUTANT";
+    /// <summary>The entry of <see cref="AppContext"/> in which a worker shares the name of the active mutant with every library.</summary>
+    public const string SwitchName = "RaftStore.ActiveMutant";
 
     /// <summary>The file that lists the sources that the copies replace, one per line.</summary>
     public const string ReplacedName = "replaced.lst";
+
+    private const string Switch = $$"""
+        using System.Runtime.CompilerServices;
+
+        namespace RaftStore;
+
+        /// <summary>Says which of the known bugs is switched on. Exists only in the configuration "Mutants".</summary>
+        internal static class Mutant
+        {
+            private static readonly StrongBox<string> Active = (StrongBox<string>)AppContext.GetData("{{SwitchName}}")!;
+
+            public static bool IsOn(string name) => name == Active.Value;
+        }
+
+        """;
 
     /// <summary>Writes a project's changed sources, the switch, and the list of what they replace into <paramref name="target"/>.</summary>
     /// <exception cref="FormatException">An original does not occur in its file exactly once, or two edits overlap.</exception>
@@ -31,7 +46,7 @@ public static class Weaver
 
         if (woven.Count > 0)
         {
-            WriteIfChanged(Path.Combine(target, "Mutant.cs"), SwitchOf(mutants));
+            WriteIfChanged(Path.Combine(target, "Mutant.cs"), Switch);
         }
 
         WriteIfChanged(Path.Combine(target, ReplacedName), string.Concat(woven.Keys.Select(name => name + "\n")));
@@ -80,25 +95,6 @@ public static class Weaver
 
         return source;
     }
-
-    // With a misspelled name, the unchanged code would run, and the mutant would seem to survive.
-    private static string SwitchOf(IEnumerable<KnownMutant> mutants) => $$"""
-        namespace RaftStore;
-
-        /// <summary>Says which of the known bugs is switched on. Exists only in the configuration "Mutants".</summary>
-        internal static class Mutant
-        {
-            private static readonly string[] Known = [{{string.Join(", ", mutants.Select(mutant => $"\"{mutant.Name}\""))}}];
-
-            private static readonly string? Active = System.Environment.GetEnvironmentVariable("{{Variable}}");
-            private static readonly bool IsKnown = string.IsNullOrEmpty(Active) || System.Array.IndexOf(Known, Active) >= 0;
-
-            public static bool IsOn(string name) => IsKnown
-                ? name == Active
-                : throw new System.InvalidOperationException($"{{Variable}} names no mutant: {Active}. There are {string.Join(", ", Known)}");
-        }
-
-        """;
 
     private static IEnumerable<int> Occurrences(string source, string original)
     {

@@ -27,7 +27,7 @@ public sealed class ForbidLeadingTests
         node.Elapse(60_000);
         Assert.Equal(RaftRole.Follower, node.Raft.Role);
 
-        node.Step(new VoteRequest(Node(2), Node(1), 5, new EntryId(9, 4)));
+        node.Step(new VoteRequest(IdOf(2), IdOf(1), 5, new EntryId(9, 4)));
 
         node.Sync();
         Assert.Equal(5, node.Raft.Term);
@@ -85,7 +85,7 @@ public sealed class ForbidLeadingTests
     [Fact]
     public void ReplaceState_EntriesNotYetDurable_FreesTheirMemory()
     {
-        Driver node = new Driver(options: new RaftOptions { Id = Node(1), Seed = 1, CatchUpBytes = 0 }).Following(2, term: 1);
+        Driver node = new Driver(options: new RaftOptions { Id = IdOf(1), Seed = 1, CatchUpBytes = 0 }).Following(2, term: 1);
         node.Step(Append(2, 1, 1, EntryId.Zero, 2, Batch(1, 1), Batch(2, 1)));
         node.Take();
         Assert.Equal((2L, 0L, 2), (node.Raft.AppliedIndex, node.Raft.DurableIndex, node.Raft.Log.Count));

@@ -15,29 +15,29 @@ public sealed class MessageChecksTests
         SnapshotMetadata snapshot = new(new EntryId(5, 1), 0, ConfigurationOf(3), 10);
         return
         [
-            new HeartbeatResponse(Node(9), Node(1), 1, 0, 0, 0),
-            new Heartbeat(Node(1), Node(1), 1, 0, 0, -1, 0, 0),
-            new Heartbeat(NodeId.None, Node(1), 1, 0, 0, -1, 0, 0),
-            new Heartbeat(Node(2), Node(3), 1, 0, 0, -1, 0, 0),
-            new Heartbeat(Node(2), Node(1), 0, 0, 0, -1, 0, 0),
-            new Heartbeat(Node(2), Node(1), -1, 0, 0, -1, 0, 0),
-            new Heartbeat(Node(2), Node(1), Huge, 0, 0, -1, 0, 0),
-            new Heartbeat(Node(2), Node(1), 1, -1, 0, -1, 0, 0),
-            new Heartbeat(Node(2), Node(1), 1, Huge, 0, -1, 0, 0),
-            new Heartbeat(Node(2), Node(1), 1, 0, -1, -1, 0, 0),
-            new Heartbeat(Node(2), Node(1), 1, 0, 0, -2, 0, 0),
-            new Heartbeat(Node(2), Node(1), 1, 0, 0, -1, -1, 0),
-            new Heartbeat(Node(2), Node(1), 1, 0, 0, -1, 0, -1),
-            new HeartbeatResponse(Node(2), Node(1), 1, -1, 0, 0),
-            new HeartbeatResponse(Node(2), Node(1), 1, 0, Huge, 0),
-            new HeartbeatResponse(Node(2), Node(1), 1, 0, 0, -5),
-            new VoteRequest(Node(2), Node(1), 1, new EntryId(0, 1)),
-            new VoteRequest(Node(2), Node(1), 1, new EntryId(1, 0)),
-            new VoteRequest(Node(2), Node(1), 1, new EntryId(-1, -1)),
-            new PreVoteRequest(Node(2), Node(1), Huge, EntryId.Zero),
-            new PreVoteRequest(Node(2), Node(1), 1, new EntryId(Huge, Huge)),
-            new PreVoteResponse(Node(2), Node(1), -1, true),
-            new VoteResponse(Node(2), Node(1), 0, true),
+            new HeartbeatResponse(IdOf(9), IdOf(1), 1, 0, 0, 0),
+            new Heartbeat(IdOf(1), IdOf(1), 1, 0, 0, -1, 0, 0),
+            new Heartbeat(NodeId.None, IdOf(1), 1, 0, 0, -1, 0, 0),
+            new Heartbeat(IdOf(2), IdOf(3), 1, 0, 0, -1, 0, 0),
+            new Heartbeat(IdOf(2), IdOf(1), 0, 0, 0, -1, 0, 0),
+            new Heartbeat(IdOf(2), IdOf(1), -1, 0, 0, -1, 0, 0),
+            new Heartbeat(IdOf(2), IdOf(1), Huge, 0, 0, -1, 0, 0),
+            new Heartbeat(IdOf(2), IdOf(1), 1, -1, 0, -1, 0, 0),
+            new Heartbeat(IdOf(2), IdOf(1), 1, Huge, 0, -1, 0, 0),
+            new Heartbeat(IdOf(2), IdOf(1), 1, 0, -1, -1, 0, 0),
+            new Heartbeat(IdOf(2), IdOf(1), 1, 0, 0, -2, 0, 0),
+            new Heartbeat(IdOf(2), IdOf(1), 1, 0, 0, -1, -1, 0),
+            new Heartbeat(IdOf(2), IdOf(1), 1, 0, 0, -1, 0, -1),
+            new HeartbeatResponse(IdOf(2), IdOf(1), 1, -1, 0, 0),
+            new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, Huge, 0),
+            new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, -5),
+            new VoteRequest(IdOf(2), IdOf(1), 1, new EntryId(0, 1)),
+            new VoteRequest(IdOf(2), IdOf(1), 1, new EntryId(1, 0)),
+            new VoteRequest(IdOf(2), IdOf(1), 1, new EntryId(-1, -1)),
+            new PreVoteRequest(IdOf(2), IdOf(1), Huge, EntryId.Zero),
+            new PreVoteRequest(IdOf(2), IdOf(1), 1, new EntryId(Huge, Huge)),
+            new PreVoteResponse(IdOf(2), IdOf(1), -1, true),
+            new VoteResponse(IdOf(2), IdOf(1), 0, true),
             Append(2, 1, 1, new EntryId(-1, 0), 0),
             Append(2, 1, 1, new EntryId(1, 2), 0),
             Append(2, 1, 1, EntryId.Zero, -1),
@@ -48,17 +48,17 @@ public sealed class MessageChecksTests
             Append(2, 1, 2, EntryId.Zero, 0, Batch(1, 2), Batch(2, 1)),
             Append(2, 1, 1, EntryId.Zero, 0, Batch(1, 1, clusterTimeMs: 5), Batch(2, 1, clusterTimeMs: 4)),
             Append(2, 1, 9, new EntryId(Huge - 5, 1), 0),
-            new AppendEntriesResponse(Node(2), Node(1), 1, true, -1, 0, EntryId.Zero),
-            new AppendEntriesResponse(Node(2), Node(1), 1, true, 0, Huge, EntryId.Zero),
-            new AppendEntriesResponse(Node(2), Node(1), 1, false, 0, 0, new EntryId(-9, 3)),
-            new ReadIndexResponse(Node(2), Node(1), 1, new ReadId(1), -2),
-            new InstallSnapshot(Node(2), Node(1), 1, snapshot, -1, new byte[1]),
-            new InstallSnapshot(Node(2), Node(1), 1, snapshot, 5, new byte[6]),
-            new InstallSnapshot(Node(2), Node(1), 1, snapshot, Huge, new byte[6]),
-            new InstallSnapshot(Node(2), Node(1), 1, snapshot with { LastIncluded = EntryId.Zero }, 0, new byte[1]),
-            new InstallSnapshot(Node(2), Node(1), 1, snapshot with { LastIncluded = new EntryId(5, 2) }, 0, new byte[1]),
-            new InstallSnapshot(Node(2), Node(1), 1, snapshot with { LengthBytes = -1 }, 0, new byte[1]),
-            new InstallSnapshotResponse(Node(2), Node(1), 1, new EntryId(5, 1), -1),
+            new AppendEntriesResponse(IdOf(2), IdOf(1), 1, true, -1, 0, EntryId.Zero),
+            new AppendEntriesResponse(IdOf(2), IdOf(1), 1, true, 0, Huge, EntryId.Zero),
+            new AppendEntriesResponse(IdOf(2), IdOf(1), 1, false, 0, 0, new EntryId(-9, 3)),
+            new ReadIndexResponse(IdOf(2), IdOf(1), 1, new ReadId(1), -2),
+            new InstallSnapshot(IdOf(2), IdOf(1), 1, snapshot, -1, new byte[1]),
+            new InstallSnapshot(IdOf(2), IdOf(1), 1, snapshot, 5, new byte[6]),
+            new InstallSnapshot(IdOf(2), IdOf(1), 1, snapshot, Huge, new byte[6]),
+            new InstallSnapshot(IdOf(2), IdOf(1), 1, snapshot with { LastIncluded = EntryId.Zero }, 0, new byte[1]),
+            new InstallSnapshot(IdOf(2), IdOf(1), 1, snapshot with { LastIncluded = new EntryId(5, 2) }, 0, new byte[1]),
+            new InstallSnapshot(IdOf(2), IdOf(1), 1, snapshot with { LengthBytes = -1 }, 0, new byte[1]),
+            new InstallSnapshotResponse(IdOf(2), IdOf(1), 1, new EntryId(5, 1), -1),
         ];
     }
 
@@ -113,7 +113,7 @@ public sealed class MessageChecksTests
 
         node.Step(Append(3, 1, 1, EntryId.Zero, 0, Batch(1, 1)));
 
-        Assert.Equal((1L, Node(2), EntryId.Zero), (node.Raft.DroppedMessages, node.Raft.Leader, node.Raft.LastEntry));
+        Assert.Equal((1L, IdOf(2), EntryId.Zero), (node.Raft.DroppedMessages, node.Raft.Leader, node.Raft.LastEntry));
     }
 
     // Whatever the numbers in a message and the node's role, no exception is thrown, and the node keeps its promises.
@@ -143,8 +143,8 @@ public sealed class MessageChecksTests
                         node.ReadIndex();
                         break;
                     case 3:
-                        node.Raft.PeerUnreachable(Node((uint)prng.NextBetween(0, 4)));
-                        node.Raft.SnapshotSendingEnded(Node((uint)prng.NextBetween(0, 4)));
+                        node.Raft.PeerUnreachable(IdOf((uint)prng.NextBetween(0, 4)));
+                        node.Raft.SnapshotSendingEnded(IdOf((uint)prng.NextBetween(0, 4)));
                         break;
                 }
             }
@@ -153,8 +153,8 @@ public sealed class MessageChecksTests
 
     private static Message RandomMessage(Prng prng, Driver node)
     {
-        NodeId from = Node((uint)prng.NextBetween(0, 4));
-        NodeId to = Node((uint)Math.Min(prng.NextBetween(1, 10), 2) == 2 && prng.NextBetween(0, 9) == 0 ? 2u : 1u);
+        NodeId from = IdOf((uint)prng.NextBetween(0, 4));
+        NodeId to = IdOf((uint)Math.Min(prng.NextBetween(1, 10), 2) == 2 && prng.NextBetween(0, 9) == 0 ? 2u : 1u);
         long term = node.Raft.Term + Math.Max(-2, prng.NextBetween(-12, 1));
         EntryId entry = RandomEntry(prng);
         return prng.NextBetween(0, 11) switch

@@ -13,7 +13,7 @@ public sealed class TermGuardTests
     private const uint NonMember = 9;
     private const long Absurd = 1L << 60;
 
-    public static TheoryData<string> Kinds() => [.. MessagesOf(Node(Member), 1, 0).Select(message => message.GetType().Name)];
+    public static TheoryData<string> Kinds() => [.. MessagesOf(IdOf(Member), 1, 0).Select(message => message.GetType().Name)];
 
     /// <summary>Not even in the current term: that would give the non-member a vote, or make it a leader.</summary>
     [Theory]
@@ -27,7 +27,7 @@ public sealed class TermGuardTests
                 foreach (long number in (long[])[0, 1, Absurd])
                 {
                     Driver node = start();
-                    ExpectUnchanged(node, MessageOf(kind, Node(NonMember), node.Raft.Term + ahead, number));
+                    ExpectUnchanged(node, MessageOf(kind, IdOf(NonMember), node.Raft.Term + ahead, number));
                 }
             }
         }
@@ -40,15 +40,15 @@ public sealed class TermGuardTests
     {
         Driver node = new Driver().Elected();
         node.KeepUp(200, 2, 3);
-        Assert.Equal(MembershipStatus.Appended, node.Change(new MemberRemoval(Node(3), Force: true)).Status);
+        Assert.Equal(MembershipStatus.Appended, node.Change(new MemberRemoval(IdOf(3), Force: true)).Status);
         for (int step = 0; step < 2; step++)
         {
             node.Sync();
             node.Acknowledge(2, node.Raft.LastEntry.Index);
         }
 
-        Assert.False(node.Raft.Knows(Node(3)));
-        ExpectUnchanged(node, MessageOf(kind, Node(3), node.Raft.Term + 1, 0));
+        Assert.False(node.Raft.Knows(IdOf(3)));
+        ExpectUnchanged(node, MessageOf(kind, IdOf(3), node.Raft.Term + 1, 0));
     }
 
     [Theory]
@@ -60,7 +60,7 @@ public sealed class TermGuardTests
             foreach (long ahead in (long[])[TermGuard.MaxTermsAhead + 1, 1L << 40, Absurd - 100])
             {
                 Driver node = start();
-                ExpectUnchanged(node, MessageOf(kind, Node(Member), node.Raft.Term + ahead, 0));
+                ExpectUnchanged(node, MessageOf(kind, IdOf(Member), node.Raft.Term + ahead, 0));
             }
         }
     }
@@ -73,7 +73,7 @@ public sealed class TermGuardTests
         foreach (Func<Driver> start in Starts().Take(2))
         {
             Driver node = start();
-            ExpectUnchanged(node, MessageOf(kind, Node(Member), node.Raft.Term, Absurd));
+            ExpectUnchanged(node, MessageOf(kind, IdOf(Member), node.Raft.Term, Absurd));
         }
     }
 
@@ -82,9 +82,9 @@ public sealed class TermGuardTests
     {
         Driver node = new Driver().Following(3, 1);
 
-        node.Step(new Heartbeat(Node(Member), node.Id, 1 + TermGuard.MaxTermsAhead, 0, 0, -1, 0, 0));
+        node.Step(new Heartbeat(IdOf(Member), node.Id, 1 + TermGuard.MaxTermsAhead, 0, 0, -1, 0, 0));
 
-        Assert.Equal((1 + TermGuard.MaxTermsAhead, Node(Member)), (node.Raft.Term, node.Raft.Leader));
+        Assert.Equal((1 + TermGuard.MaxTermsAhead, IdOf(Member)), (node.Raft.Term, node.Raft.Leader));
     }
 
     /// <summary>Anybody who can name one member can name them all.</summary>
@@ -96,8 +96,8 @@ public sealed class TermGuardTests
         foreach (uint voter in (uint[])[2, 3, 4, 5, 2, 3, 4, 5])
         {
             node.Elapse(3000);
-            node.Step(new PreVoteResponse(Node(voter), node.Id, Absurd, false));
-            node.Step(new Heartbeat(Node(voter), node.Id, Absurd, 0, 0, -1, 0, 0));
+            node.Step(new PreVoteResponse(IdOf(voter), node.Id, Absurd, false));
+            node.Step(new Heartbeat(IdOf(voter), node.Id, Absurd, 0, 0, -1, 0, 0));
         }
 
         Assert.Equal(1, node.Raft.Term);
@@ -112,7 +112,7 @@ public sealed class TermGuardTests
         for (int i = 0; i < 200; i++)
         {
             node.Elapse(5000);
-            node.Step(new VoteRequest(Node(NonMember), node.Id, node.Raft.Term + 1000, new EntryId(9, 1)));
+            node.Step(new VoteRequest(IdOf(NonMember), node.Id, node.Raft.Term + 1000, new EntryId(9, 1)));
             node.Sync();
         }
 
@@ -128,14 +128,14 @@ public sealed class TermGuardTests
     {
         Driver node = new Driver().Following(3, 1);
         node.Elapse(5000);
-        node.Step(new Heartbeat(Node(NonMember), node.Id, 2, 0, 0, -1, 0, 0));
-        Assert.Equal((2L, Node(NonMember)), (node.Raft.Term, node.Raft.Leader));
+        node.Step(new Heartbeat(IdOf(NonMember), node.Id, 2, 0, 0, -1, 0, 0));
+        Assert.Equal((2L, IdOf(NonMember)), (node.Raft.Term, node.Raft.Leader));
 
-        node.Step(new Heartbeat(Node(Member), node.Id, 2, 0, 0, -1, 0, 0));
-        Assert.Equal((2L, Node(Member)), (node.Raft.Term, node.Raft.Leader));
+        node.Step(new Heartbeat(IdOf(Member), node.Id, 2, 0, 0, -1, 0, 0));
+        Assert.Equal((2L, IdOf(Member)), (node.Raft.Term, node.Raft.Leader));
 
-        node.Step(new Heartbeat(Node(NonMember), node.Id, 2, 0, 0, -1, 0, 0));
-        Assert.Equal(Node(Member), node.Raft.Leader);
+        node.Step(new Heartbeat(IdOf(NonMember), node.Id, 2, 0, 0, -1, 0, 0));
+        Assert.Equal(IdOf(Member), node.Raft.Leader);
     }
 
     [Fact]
@@ -143,10 +143,10 @@ public sealed class TermGuardTests
     {
         Driver follower = new Driver().Following(3, 1);
 
-        follower.Step(new TimeoutNow(Node(Member), follower.Id, 1));
+        follower.Step(new TimeoutNow(IdOf(Member), follower.Id, 1));
         Assert.Equal((RaftRole.Follower, 1L), (follower.Raft.Role, follower.Raft.Term));
 
-        follower.Step(new TimeoutNow(Node(3), follower.Id, 1));
+        follower.Step(new TimeoutNow(IdOf(3), follower.Id, 1));
         Assert.Equal((RaftRole.Candidate, 2L), (follower.Raft.Role, follower.Raft.Term));
     }
 
@@ -159,7 +159,7 @@ public sealed class TermGuardTests
         node.Step(message);
 
         Assert.True(before == Look(), $"{message} made {Look()} of {before}");
-        Assert.DoesNotContain(node.Writes, write => write.HardState is { } written && (written.Term != before.Item1 || written.VotedFor == Node(NonMember)));
+        Assert.DoesNotContain(node.Writes, write => write.HardState is { } written && (written.Term != before.Item1 || written.VotedFor == IdOf(NonMember)));
     }
 
     private static IEnumerable<Func<Driver>> Starts() =>
@@ -174,7 +174,7 @@ public sealed class TermGuardTests
 
     private static IEnumerable<Message> MessagesOf(NodeId from, long term, long number)
     {
-        NodeId to = Node(1);
+        NodeId to = IdOf(1);
         EntryId entry = number == 0 ? EntryId.Zero : new EntryId(number, Math.Min(number, term));
         return
         [

@@ -10,6 +10,7 @@ public sealed class MutantListTests
         = off-by-one
         A counter
         began at one.
+        scenario: leases
         seed: 7
         @@ src/A/One.cs
         -int count = 0;
@@ -34,6 +35,7 @@ public sealed class MutantListTests
 
         Assert.Equal(["off-by-one", "lost-line"], mutants.Select(mutant => mutant.Name));
         Assert.Equal("A counter began at one.", mutants[0].Incident);
+        Assert.Equal("leases", mutants[0].Scenario);
         Assert.Equal(7ul, mutants[0].Seed);
         Assert.Null(mutants[0].Test);
         Assert.Equal(new NamedTest("A.Tests", "Line_Lost_IsMissed"), mutants[1].Test);
@@ -113,7 +115,7 @@ public sealed class MutantListTests
         foreach (KnownMutant mutant in MutantList.ReadAll(Repository.Root))
         {
             string row = Assert.Single(rows, row => row.StartsWith($"| `{mutant.Name}` |", StringComparison.Ordinal));
-            Assert.Contains(mutant.Test is { } test ? $"`{test.Name}`" : $"| {mutant.Seed} |", row, StringComparison.Ordinal);
+            Assert.Contains(mutant.Test is { } test ? $"`{test.Name}`" : $"| {mutant.Scenario} |", row, StringComparison.Ordinal);
         }
     }
 

@@ -4,18 +4,15 @@ using System.Text;
 
 namespace RaftStore.Mutants.Tests;
 
-/// <summary>The shipped build has no mutants: neither the switch nor the name of its variable.</summary>
+/// <summary>The shipped build has no mutants: neither the switch nor its name.</summary>
 public sealed class ShippedBuildTests
 {
-    // Taken from the folder of this test: bin/CONFIGURATION/net10.0.
-    private static readonly string Configuration = Path.GetFileName(Path.GetDirectoryName(AppContext.BaseDirectory.TrimEnd('/')))!;
-
-    private static readonly string[] Programs = ["raftstore", "kvctl", "RaftStore.Simulation"];
+    private static readonly string[] Programs = ["raftstore", "kvctl"];
 
     public static TheoryData<string> Libraries => [.. Paths];
 
     private static IEnumerable<string> Paths => Programs
-        .SelectMany(program => Directory.GetFiles(OutputOf(program, Configuration), "*.dll"))
+        .SelectMany(program => Directory.GetFiles(TestKit.Repository.OutputOf(program), "*.dll"))
         .Where(IsOurs)
         .Select(path => Path.GetRelativePath(Repository.Root, path));
 
@@ -35,30 +32,25 @@ public sealed class ShippedBuildTests
     {
         string whole = Path.Combine(Repository.Root, path);
 
-        Assert.False(HasSwitch(whole), $"{path} has a type called Mutant");
-        Assert.False(NamesVariable(whole), $"{path} names {Weaver.Variable}");
+        Assert.False(HasType(whole, "Mutant"), $"{path} has a type called Mutant");
+        Assert.False(NamesSwitch(whole), $"{path} names {Weaver.SwitchName}");
     }
 
     [Fact]
     public void Library_WithMutant_IsFound()
     {
         // The weaver's own library has that name in it.
-        Assert.True(NamesVariable(Path.Combine(AppContext.BaseDirectory, "RaftStore.Mutants.dll")));
+        Assert.True(NamesSwitch(Path.Combine(AppContext.BaseDirectory, "RaftStore.Mutants.dll")));
         Assert.True(HasType(Path.Combine(AppContext.BaseDirectory, "RaftStore.Mutants.dll"), nameof(Weaver)));
     }
 
-    /// <summary>True if the library has the switch.</summary>
-    internal static bool HasSwitch(string path) => HasType(path, "Mutant");
-
-    /// <summary>True if the file has the name of the variable anywhere, in UTF-8 or UTF-16.</summary>
-    internal static bool NamesVariable(string path)
+    /// <summary>True if the file has the name of the switch anywhere, in UTF-8 or UTF-16.</summary>
+    private static bool NamesSwitch(string path)
     {
         byte[] bytes = File.ReadAllBytes(path);
-        return bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(Weaver.Variable)) >= 0 || bytes.AsSpan().IndexOf(Encoding.Unicode.GetBytes(Weaver.Variable)) >= 0;
+        return bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(Weaver.SwitchName)) >= 0
+            || bytes.AsSpan().IndexOf(Encoding.Unicode.GetBytes(Weaver.SwitchName)) >= 0;
     }
-
-    /// <summary>The output folder of a project.</summary>
-    internal static string OutputOf(string project, string configuration) => Path.Combine(Repository.Root, "src", project, "bin", configuration, "net10.0");
 
     private static bool HasType(string path, string name)
     {

@@ -2,6 +2,7 @@ using RaftStore.Client;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
+using KeyRange = RaftStore.Client.KeyRange;
 
 namespace RaftStore.Simulation.Applications;
 

@@ -1,3 +1,4 @@
+using RaftStore.Simulation.Applications;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;

@@ -18,6 +18,7 @@ using RaftStore.Server.Hosting;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Status;
+using RaftStore.Simulation.Applications;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;

@@ -67,7 +67,7 @@ internal sealed class Driver
     public static Configuration ConfigurationOf(int size)
         => new(Enumerable.Range(1, size).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"127.0.0.1:{7500 + i}", "")));
 
-    public static NodeId Node(uint id) => new(id);
+    public static NodeId IdOf(uint id) => new(id);
 
     /// <summary>One batch of one command.</summary>
     public static EntryBatch Batch(long index, long term, string command = "x", long clusterTimeMs = 0)
@@ -77,7 +77,7 @@ internal sealed class Driver
     public static IEnumerable<EntryBatch> Batches(long firstIndex, params long[] terms) => terms.Select((term, i) => Batch(firstIndex + i, term));
 
     public static AppendEntries Append(uint from, uint to, long term, EntryId prev, long commit, params EntryBatch[] batches)
-        => new(Node(from), Node(to), term, prev, [.. batches], commit);
+        => new(IdOf(from), IdOf(to), term, prev, [.. batches], commit);
 
     /// <summary>Lets time pass, and executes the resulting work.</summary>
     public void Elapse(long ms)
@@ -128,7 +128,7 @@ internal sealed class Driver
 
     public TransferStatus Transfer(uint target)
     {
-        TransferStatus status = Raft.TransferLeadership(Node(target));
+        TransferStatus status = Raft.TransferLeadership(IdOf(target));
         Take();
         return status;
     }
@@ -141,7 +141,7 @@ internal sealed class Driver
             foreach (uint follower in followers)
             {
                 Acknowledge(follower, Raft.LastEntry.Index);
-                Step(new HeartbeatResponse(Node(follower), Id, Raft.Term, 0, NowMs, Raft.CommitIndex));
+                Step(new HeartbeatResponse(IdOf(follower), Id, Raft.Term, 0, NowMs, Raft.CommitIndex));
             }
 
             Sync();
@@ -184,7 +184,7 @@ internal sealed class Driver
 
     public IEnumerable<T> SentTo<T>(uint to)
         where T : Message
-        => Sent.OfType<T>().Where(message => message.To == Node(to));
+        => Sent.OfType<T>().Where(message => message.To == IdOf(to));
 
     /// <summary>Lets the node time out and win the election; its no-op is durable everywhere and applied.</summary>
     public Driver Elected(bool noOpCommitted = true)
@@ -192,13 +192,13 @@ internal sealed class Driver
         ElapseUntil(() => Raft.Role != RaftRole.Follower);
         foreach (uint voter in Others())
         {
-            Step(new PreVoteResponse(Node(voter), Id, Raft.Term + 1, true));
+            Step(new PreVoteResponse(IdOf(voter), Id, Raft.Term + 1, true));
         }
 
         Sync();
         foreach (uint voter in Others())
         {
-            Step(new VoteResponse(Node(voter), Id, Raft.Term, true));
+            Step(new VoteResponse(IdOf(voter), Id, Raft.Term, true));
         }
 
         Assert.Equal(RaftRole.Leader, Raft.Role);
@@ -223,23 +223,23 @@ internal sealed class Driver
     }
 
     public void Acknowledge(uint from, long matchIndex)
-        => Step(new AppendEntriesResponse(Node(from), Id, Raft.Term, true, Math.Max(0, matchIndex - 1), matchIndex, EntryId.Zero));
+        => Step(new AppendEntriesResponse(IdOf(from), Id, Raft.Term, true, Math.Max(0, matchIndex - 1), matchIndex, EntryId.Zero));
 
     public void Refuse(uint from, long prevLogIndex, EntryId hint)
-        => Step(new AppendEntriesResponse(Node(from), Id, Raft.Term, false, prevLogIndex, 0, hint));
+        => Step(new AppendEntriesResponse(IdOf(from), Id, Raft.Term, false, prevLogIndex, 0, hint));
 
     /// <summary>Makes the node follow <paramref name="leader"/>.</summary>
     public Driver Following(uint leader, long term)
     {
-        Step(new Heartbeat(Node(leader), Id, term, 0, 0, -1, 0, 0));
+        Step(new Heartbeat(IdOf(leader), Id, term, 0, 0, -1, 0, 0));
         Sync();
         Forget();
         return this;
     }
 
-    public IEnumerable<uint> Others() => Enumerable.Range(1, Size).Select(i => (uint)i).Where(i => Node(i) != Id);
+    public IEnumerable<uint> Others() => Enumerable.Range(1, Size).Select(i => (uint)i).Where(i => IdOf(i) != Id);
 
-    public MemberProgress ProgressOf(uint id) => Raft.Progress.Single(member => member.Id == Node(id));
+    public MemberProgress ProgressOf(uint id) => Raft.Progress.Single(member => member.Id == IdOf(id));
 
     /// <summary>Executes the core's requests, but leaves writes to <see cref="Sync"/>.</summary>
     public void Take()

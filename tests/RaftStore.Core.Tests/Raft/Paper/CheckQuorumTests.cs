@@ -12,8 +12,8 @@ public sealed class CheckQuorumTests
     {
         Driver node = new Driver(size: 5).Elected();
         node.Elapse(500);
-        node.Step(new HeartbeatResponse(Node(2), Node(1), 1, 0, 0, 0));
-        node.Step(new HeartbeatResponse(Node(3), Node(1), 1, 0, 0, 0));
+        node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
+        node.Step(new HeartbeatResponse(IdOf(3), IdOf(1), 1, 0, 0, 0));
 
         node.Elapse(999);
         Assert.Equal(RaftRole.Leader, node.Raft.Role);
@@ -30,7 +30,7 @@ public sealed class CheckQuorumTests
 
         for (int i = 0; i < 10; i++)
         {
-            node.Step(new HeartbeatResponse(Node(2), Node(1), 1, 0, 0, 0));
+            node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
             node.Elapse(100);
         }
 
@@ -44,8 +44,8 @@ public sealed class CheckQuorumTests
 
         for (int i = 0; i < 50; i++)
         {
-            node.Step(new HeartbeatResponse(Node(2), Node(1), 1, 0, 0, 0));
-            node.Step(new HeartbeatResponse(Node(5), Node(1), 1, 0, 0, 0));
+            node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
+            node.Step(new HeartbeatResponse(IdOf(5), IdOf(1), 1, 0, 0, 0));
             node.Elapse(100);
         }
 
@@ -60,7 +60,7 @@ public sealed class CheckQuorumTests
         node.Elapse(1000);
         Assert.Equal(RaftRole.Follower, node.Raft.Role);
 
-        VoteResponse response = node.StepFor<VoteResponse>(new VoteRequest(Node(2), Node(1), 1, new EntryId(9, 1)));
+        VoteResponse response = node.StepFor<VoteResponse>(new VoteRequest(IdOf(2), IdOf(1), 1, new EntryId(9, 1)));
 
         Assert.False(response.VoteGranted);
     }
@@ -134,7 +134,7 @@ public sealed class CheckQuorumTests
         for (int i = 0; i < 30; i++)
         {
             node.Elapse(1000);
-            node.Step(i < 3 ? new Heartbeat(Node(2), Node(1), 1, 0, 0, -1, 0, 0) : new PreVoteResponse(Node(3), Node(1), 2, true));
+            node.Step(i < 3 ? new Heartbeat(IdOf(2), IdOf(1), 1, 0, 0, -1, 0, 0) : new PreVoteResponse(IdOf(3), IdOf(1), 2, true));
         }
 
         Assert.Equal((RaftRole.Follower, 1L), (node.Raft.Role, node.Raft.Term));

@@ -129,7 +129,7 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver(logTerms: [1, 1]).Following(2, 1);
 
-        node.Step(new Heartbeat(Node(2), Node(1), 1, 2, 0, -1, 0, 99));
+        node.Step(new Heartbeat(IdOf(2), IdOf(1), 1, 2, 0, -1, 0, 99));
 
         Assert.Equal(2, node.Raft.CommitIndex);
     }
@@ -140,7 +140,7 @@ public sealed class Figure2AppendEntriesTests
         Driver node = new Driver(logTerms: [1, 1, 1]).Following(2, 2);
         node.Step(Append(2, 1, 2, new EntryId(1, 1), 0, Batch(2, 1)));
 
-        node.Step(new Heartbeat(Node(2), Node(1), 2, 0, 0, -1, 0, CommitAtEcho: 3));
+        node.Step(new Heartbeat(IdOf(2), IdOf(1), 2, 0, 0, -1, 0, CommitAtEcho: 3));
 
         Assert.Equal(2, node.Raft.CommitIndex); // entry 3 may conflict with the leader's
     }
@@ -152,7 +152,7 @@ public sealed class Figure2AppendEntriesTests
         Driver node = new Driver(logTerms: [1]).Following(2, 1);
         node.Step(Append(2, 1, 1, new EntryId(1, 1), 1, Batch(2, 1)));
 
-        LostEntriesException lost = Assert.Throws<LostEntriesException>(() => node.Raft.Step(new Heartbeat(Node(2), Node(1), 1, 2, 0, -1, 0, 99)));
+        LostEntriesException lost = Assert.Throws<LostEntriesException>(() => node.Raft.Step(new Heartbeat(IdOf(2), IdOf(1), 1, 2, 0, -1, 0, 99)));
 
         Assert.Contains("to entry 2, but the log ends at entry 1", lost.Message, StringComparison.Ordinal);
         Assert.Equal(1, node.Raft.CommitIndex);
@@ -163,7 +163,7 @@ public sealed class Figure2AppendEntriesTests
     {
         Driver node = new Driver(logTerms: [1]).Following(2, 3);
 
-        HeartbeatResponse response = node.StepFor<HeartbeatResponse>(new Heartbeat(Node(3), Node(1), 2, 2, 7, -1, 0, 99));
+        HeartbeatResponse response = node.StepFor<HeartbeatResponse>(new Heartbeat(IdOf(3), IdOf(1), 2, 2, 7, -1, 0, 99));
 
         Assert.Equal((3, 0), (response.Term, response.ReadRound));
     }

@@ -32,7 +32,7 @@ public sealed class Figure2LeaderTests
         for (int i = 0; i < 5; i++)
         {
             node.Elapse(100);
-            node.Step(new HeartbeatResponse(Node(2), Node(1), 1, 0, 0, 0));
+            node.Step(new HeartbeatResponse(IdOf(2), IdOf(1), 1, 0, 0, 0));
         }
 
         Assert.Equal(5, node.SentTo<Heartbeat>(2).Count());
@@ -43,7 +43,7 @@ public sealed class Figure2LeaderTests
     [Fact]
     public void Heartbeat_WindowFull_IsStillSent()
     {
-        Driver node = new Driver(options: new RaftOptions { Id = Node(1), Seed = 1, MaxInflightMessages = 1 }).Elected();
+        Driver node = new Driver(options: new RaftOptions { Id = IdOf(1), Seed = 1, MaxInflightMessages = 1 }).Elected();
         node.Propose("a");
         node.Propose("b");
         Assert.Single(node.SentTo<AppendEntries>(2));

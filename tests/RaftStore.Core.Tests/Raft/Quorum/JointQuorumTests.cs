@@ -53,7 +53,7 @@ public sealed class JointQuorumTests
     private static Configuration Of(uint voters, uint outgoing)
     {
         uint learners = ((1u << Nodes) - 1) & ~voters & ~outgoing;
-        return new Configuration([.. Members(voters)], [.. Members(outgoing)], [.. Members(learners)], Driver.Node(20));
+        return new Configuration([.. Members(voters)], [.. Members(outgoing)], [.. Members(learners)], Driver.IdOf(20));
     }
 
     private static IEnumerable<Member> Members(uint set) => Ids(set).Select(id => new Member(id, $"n{id}", $"h:{id}", "") { Instance = id.Value });

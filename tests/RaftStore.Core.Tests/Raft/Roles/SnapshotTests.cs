@@ -192,7 +192,7 @@ public sealed class SnapshotTests
     [Fact]
     public void Restart_LogAfterSnapshot_Continues()
     {
-        var raft = new RaftNode(new RaftOptions { Id = Node(1), Seed = 1 }, new RaftInitialState
+        var raft = new RaftNode(new RaftOptions { Id = IdOf(1), Seed = 1 }, new RaftInitialState
         {
             Configuration = ConfigurationOf(3),
             HardState = new HardState(5, NodeId.None),
@@ -216,11 +216,11 @@ public sealed class SnapshotTests
             Batches = [Batch(9, 5)],
         };
 
-        Assert.Throws<RaftInvariantException>(() => new RaftNode(new RaftOptions { Id = Node(1), Seed = 1 }, initial));
+        Assert.Throws<RaftInvariantException>(() => new RaftNode(new RaftOptions { Id = IdOf(1), Seed = 1 }, initial));
     }
 
     private static SnapshotMetadata Snapshot(long index, long term) => new(new EntryId(index, term), 0, ConfigurationOf(3), 100);
 
     private static InstallSnapshot Chunk(uint from, long term, SnapshotMetadata snapshot, long offset, int length)
-        => new(Node(from), Node(1), term, snapshot, offset, new byte[length]);
+        => new(IdOf(from), IdOf(1), term, snapshot, offset, new byte[length]);
 }

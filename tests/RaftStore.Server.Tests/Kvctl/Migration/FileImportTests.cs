@@ -1,6 +1,9 @@
+extern alias provider;
+
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.Configuration;
+using provider::Microsoft.Extensions.Configuration;
 using RaftStore.Client;
 using RaftStore.Kvctl.Tests.Fakes;
 
