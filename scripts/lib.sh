@@ -78,32 +78,34 @@ print_failed_tests() {
   ' "$1" | sed 's/&lt;/</g; s/&gt;/>/g; s/&quot;/"/g; s/&amp;/\&/g'
 }
 
-# Runs "dotnet test" on the solution with these options, and then the extended tests, unless a filter chooses the tests. Prints the total last.
-# Fails if a test failed, a test process crashed, or no test passed. Without a filter, it also fails if a project ran no test.
+# Prints where the time of the tests in TRX file $1 went. Tests run in parallel, so the seconds add up to more than the run.
+print_slowest_classes() {
+  echo "The slowest classes, in seconds:"
+  sed -nE 's/.*<UnitTestResult .* testName="([^"(]*)\.[^".(]*[("].* duration="([0-9:.]+)".*/\1 \2/p' "$1" |
+    awk '{ split($2, time, ":"); seconds[$1] += 3600 * time[1] + 60 * time[2] + time[3] }
+      END { for (class in seconds) printf "%6d  %s\n", seconds[class], class }' | sort -rn | sed -n 1,10p
+}
+
+# Runs "dotnet test" on the solution with these options, and prints the total last. Fails if a test failed, a test process
+# crashed, or no test passed. Without a filter, it also fails if a project ran no test.
 test_with_total() {
-  local results=$BUILD_DIR/test-results code=0 project trx total=0 executed=0 passed=0
+  local results=$BUILD_DIR/test-results code=0 project total executed passed
+  local trx=$results/tests.trx
   require_dotnet
   rm -rf "$results"
   mkdir -p "$results"
-  (cd "$REPO" && dotnet test "$@" --logger "trx;LogFileName=default.trx" --results-directory "$results") || code=1
-  if [[ $* != *--filter* && -r $results/default.trx ]]; then
-    echo "Running the extended tests …"
-    (cd "$REPO" && dotnet test "$@" --no-build --filter Category=Extended --logger "trx;LogFileName=extended.trx" --results-directory "$results") || code=1
-    for project in "$REPO"/tests/*.Tests/*.csproj; do
-      project=$(basename "$project" .csproj)
-      if ! grep -qF "/$project.dll\"" "$results/default.trx"; then
-        echo "$project ran no test."
-        code=1
-      fi
-    done
-  fi
+  (cd "$REPO" && dotnet test "$@" --logger "trx;LogFileName=tests.trx" --results-directory "$results") || code=1
+  touch "$trx"
+  for project in "$REPO"/tests/*.Tests; do
+    if [[ $* != *--filter* ]] && ! grep -qF "/${project##*/}.dll\"" "$trx"; then
+      echo "${project##*/} ran no test."
+      code=1
+    fi
+  done
 
-  trx=$results/all.txt
-  find "$results" -name '*.trx' -exec cat {} + >"$trx"
   read -r total executed passed < <(awk -F '"' '/<Counters total=/ { t += $2; e += $4; p += $6 } END { print t + 0, e + 0, p + 0 }' "$trx")
   sed -nE '/outcome="NotExecuted"/,/<\/UnitTestResult>/s/.*<Message>([^<]*).*/skipped: \1/p' "$trx" | sort | uniq -c
-  echo "Slowest tests:"
-  sed -nE 's/.*<UnitTestResult .* testName="([^"]*)".* duration="([0-9:]+)\.([0-9]).*/\2.\3  \1/p' "$trx" | sort -r | sed -n 1,10p
+  print_slowest_classes "$trx"
   print_failed_tests "$trx"
   ((code == 0 || passed < executed)) || echo "The run failed, although no test did: see the output above."
   echo "$passed passed, $((executed - passed)) failed, $((total - executed)) skipped"

@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
-# Runs "dotnet test" and then the extended tests (see tests/README.md). Ends with
-# the total: N passed, N failed, N skipped.
+# Runs "dotnet test", shows the slowest classes and the failed tests, and ends
+# with the total: N passed, N failed, N skipped.
 #
-#   scripts/test.sh [OPTION...]    the options are those of "dotnet test". With
-#                                  --filter, only the chosen tests run
+#   scripts/test.sh [OPTION...]    the options are those of "dotnet test"
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 

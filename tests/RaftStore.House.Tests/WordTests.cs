@@ -118,7 +118,13 @@ public sealed class WordTests
         foreach (string path in paths)
         {
             string text = Repository.Read(path);
-            text = codeOnly ? CSharpSource.CodeOf(text) : text;
+
+            // Parsing is slow, and most files have none of the words even in their comments.
+            if (codeOnly && words.IsMatch(text))
+            {
+                text = CSharpSource.CodeOf(text);
+            }
+
             foreach (Match match in words.Matches(text))
             {
                 yield return $"{path}:{text.AsSpan(0, match.Index).Count('\n') + 1}: {match.Value.Trim()}";

@@ -7,8 +7,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests;
 
 /// <summary><c>docs/http-api.md</c> lists what the server serves, and nothing else.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class DocumentsTests(OneNode node)
+public sealed class DocumentsTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public void HttpApi_EveryErrorType_IsListed()

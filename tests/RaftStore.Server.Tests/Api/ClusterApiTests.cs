@@ -7,8 +7,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
-[Collection(OneNodeCollection.Name)]
-public sealed class ClusterApiTests(OneNode node)
+public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task Cluster_OneMember_DescribesIt()

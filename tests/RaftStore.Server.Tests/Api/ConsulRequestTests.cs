@@ -5,8 +5,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Api;
 
 /// <summary>The requests are those of npm's <c>consul</c> 2.0.1 (<c>lib/kv.js</c>, <c>lib/utils.js</c>) and of the <c>consul</c> command 1.7.3.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class ConsulRequestTests(OneNode node)
+public sealed class ConsulRequestTests(OneNode node) : IClassFixture<OneNode>
 {
     private const string Page = "docs/from-consul.md";
 

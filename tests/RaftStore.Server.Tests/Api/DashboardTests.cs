@@ -11,8 +11,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Api;
 
 /// <summary>The dashboard's files and its proxy. The suite Dashboard of <c>scripts/integration.sh</c> tests the pages in a browser.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed partial class DashboardTests(OneNode node)
+public sealed partial class DashboardTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task Files_ReachedFromThePage_AreAllServedByThisNodeUnderThePolicy()

@@ -6,8 +6,7 @@ namespace RaftStore.Server.Tests.Api;
 
 /// <summary>Requests whose end is ambiguous (RFC 9112 §6 and §11.2), and malformed bodies. They are refused, nothing is written, and the connection
 /// accepts no further request.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class FramingTests(OneNode node)
+public sealed class FramingTests(OneNode node) : IClassFixture<OneNode>
 {
     private const string OneByteChunked = "1\r\nx\r\n0\r\n\r\n";
 

@@ -6,8 +6,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
-[Collection(OneNodeCollection.Name)]
-public sealed class KeyReadTests(OneNode node)
+public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task Get_ExistingKey_ReturnsBytesAndHeaders()

@@ -6,8 +6,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
-[Collection(OneNodeCollection.Name)]
-public sealed class KeyWriteTests(OneNode node)
+public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task Put_NewAndAgain_CountsRevisionAndVersion()

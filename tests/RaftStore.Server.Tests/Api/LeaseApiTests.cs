@@ -8,8 +8,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Api;
 
 /// <summary><c>/v1/leases</c>, and writes with <c>ttl</c> or <c>lease</c>.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class LeaseApiTests(OneNode node)
+public sealed class LeaseApiTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task Lease_GrantedUsedAndRevoked_DeletesItsKeys()

@@ -6,8 +6,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
-[Collection(OneNodeCollection.Name)]
-public sealed class LimitTests(OneNode node)
+public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
 {
     private const int HundredMebibytes = 100 << 20;
 

@@ -8,8 +8,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
-[Collection(OneNodeCollection.Name)]
-public sealed class ListTests(OneNode node)
+public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task List_Prefix_IsCompleteAndInByteOrder()

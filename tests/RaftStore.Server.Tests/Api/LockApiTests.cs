@@ -9,8 +9,7 @@ namespace RaftStore.Server.Tests.Api;
 
 /// <summary><c>/v1/locks</c>, and the headers <c>RaftStore-Fence</c>, <c>Idempotency-Key</c> and
 /// <c>RaftStore-Session-Ack</c>.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class LockApiTests(OneNode node)
+public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task Lock_TakenAndGivenBack_IsPassedOn()

@@ -4,8 +4,7 @@ using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Api;
 
-[Collection(OneNodeCollection.Name)]
-public sealed partial class OpenApiTests(OneNode node)
+public sealed partial class OpenApiTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task Document_EveryEndpointOfV1_HasASummaryParametersAndResponses()

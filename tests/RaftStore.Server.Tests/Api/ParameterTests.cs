@@ -5,8 +5,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Api;
 
-[Collection(OneNodeCollection.Name)]
-public sealed class ParameterTests(OneNode node)
+public sealed class ParameterTests(OneNode node) : IClassFixture<OneNode>
 {
     [Theory]
     [InlineData("GET", "/v1/kv/x?limits=1", "'limits'")]

@@ -6,8 +6,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Api;
 
 /// <summary>Raw request targets, which a client library would normalize before sending.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class RawTargetTests(OneNode node)
+public sealed class RawTargetTests(OneNode node) : IClassFixture<OneNode>
 {
     [Theory]
     [InlineData("raw-a%2Fb", "raw-a/b")]

@@ -6,8 +6,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Api;
 
 /// <summary><c>min_revision</c> and <c>max_staleness</c>, and caching of responses.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class ReadRecencyTests(OneNode node)
+public sealed class ReadRecencyTests(OneNode node) : IClassFixture<OneNode>
 {
     [Theory]
     [InlineData("linearizable")]

@@ -5,8 +5,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Api;
 
 /// <summary>Changes of <c>/v1/cluster/settings</c> that are refused, and so can share a server.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class SettingsRefusalTests(OneNode node)
+public sealed class SettingsRefusalTests(OneNode node) : IClassFixture<OneNode>
 {
     private const string Path = "/v1/cluster/settings";
 

@@ -12,8 +12,7 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Server.Tests.Api;
 
 /// <summary><c>GET /v1/snapshot</c>.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class SnapshotTests(OneNode node) : IDisposable
+public sealed class SnapshotTests(OneNode node) : IDisposable, IClassFixture<OneNode>
 {
     private readonly string _path = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
 

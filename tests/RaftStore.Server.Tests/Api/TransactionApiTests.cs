@@ -8,8 +8,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Api;
 
 /// <summary><c>POST /v1/txn</c>.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class TransactionApiTests(OneNode node)
+public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task Operations_InOneTransaction_ShareARevisionAndSeeEarlierWrites()

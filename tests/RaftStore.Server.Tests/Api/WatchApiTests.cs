@@ -6,8 +6,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Api;
 
 /// <summary><c>GET /v1/watch</c>.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class WatchApiTests(OneNode node)
+public sealed class WatchApiTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task Watch_Prefix_ReportsEveryLaterChangeOnce()

@@ -7,8 +7,7 @@ using static RaftStore.TestKit.EtcdCaller;
 namespace RaftStore.Server.Tests.Etcd;
 
 /// <summary>etcd's services KV and Lease over gRPC. Go clients compare the messages, so every character of them counts.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class EtcdKvTests(OneNode node) : IDisposable
+public sealed class EtcdKvTests(OneNode node) : IDisposable, IClassFixture<OneNode>
 {
     private readonly EtcdCaller _etcd = new(node.BaseAddress);
 

@@ -6,8 +6,7 @@ using static RaftStore.TestKit.EtcdCaller;
 namespace RaftStore.Server.Tests.Etcd;
 
 /// <summary>etcd's services Lock and Election.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class EtcdQueueTests(OneNode node) : IDisposable
+public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<OneNode>
 {
     private readonly EtcdCaller _etcd = new(node.BaseAddress);
 

@@ -6,8 +6,7 @@ using static RaftStore.TestKit.EtcdCaller;
 namespace RaftStore.Server.Tests.Etcd;
 
 /// <summary>etcd's service Watch over gRPC.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class EtcdWatchTests(OneNode node) : IDisposable
+public sealed class EtcdWatchTests(OneNode node) : IDisposable, IClassFixture<OneNode>
 {
     private readonly EtcdCaller _etcd = new(node.BaseAddress);
 

@@ -9,8 +9,7 @@ using RaftStore.Server.Tests.Support;
 namespace RaftStore.Server.Tests.Etcd;
 
 /// <summary>etcd's JSON gateway, as Patroni and APISIX use it.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class JsonGatewayTests(OneNode node)
+public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task Calls_SnakeAndCamelCase_GetTheSameResponsesAsFromEtcd()

@@ -11,8 +11,7 @@ using RaftStore.Services.Status;
 namespace RaftStore.Server.Tests.Inspection;
 
 /// <summary>Prefixes, the lists of locks and leases, traffic and events.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class InspectionApiTests(OneNode node)
+public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task Prefixes_RandomKeysPageByPage_MatchAGroupingOfAllKeys()

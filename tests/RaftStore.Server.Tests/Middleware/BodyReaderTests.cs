@@ -8,8 +8,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Middleware;
 
 /// <summary>A route with long JSON bodies, as transactions will have. The limit on values does not apply to them.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class BodyReaderTests(OneNode node)
+public sealed class BodyReaderTests(OneNode node) : IClassFixture<OneNode>
 {
     private const int MaxBytes = 4 << 20;
 

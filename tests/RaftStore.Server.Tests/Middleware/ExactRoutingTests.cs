@@ -8,8 +8,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Middleware;
 
 /// <summary>Endpoint routing is lenient about paths and methods. The server must not be.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class ExactRoutingTests(OneNode node)
+public sealed class ExactRoutingTests(OneNode node) : IClassFixture<OneNode>
 {
     [Theory]
     [InlineData("/v1/kv/{**key}", "/v1/kv/a/b", true)]

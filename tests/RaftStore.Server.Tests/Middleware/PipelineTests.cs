@@ -13,8 +13,7 @@ using RaftStore.Services.Auth;
 namespace RaftStore.Server.Tests.Middleware;
 
 /// <summary>A new endpoint is subject to all checks by its metadata alone, even if its handler is a plain <see cref="RequestDelegate"/>.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class PipelineTests(OneNode node)
+public sealed class PipelineTests(OneNode node) : IClassFixture<OneNode>
 {
     private const string Path = "/other.Api/Call";
 

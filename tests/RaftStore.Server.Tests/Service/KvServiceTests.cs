@@ -11,8 +11,7 @@ using RaftStore.Services.Keys;
 namespace RaftStore.Server.Tests.Service;
 
 /// <summary>What the service promises to every API, without HTTP in between.</summary>
-[Collection(OneNodeCollection.Name)]
-public sealed class KvServiceTests(OneNode node)
+public sealed class KvServiceTests(OneNode node) : IClassFixture<OneNode>
 {
     private static readonly ServiceCallContext Call = new(default, RequiredPermission.Keys);
 

@@ -4,7 +4,8 @@ using System.Text.Json.Nodes;
 
 namespace RaftStore.Server.Tests.Support;
 
-/// <summary>A cluster of one that the API's tests share. Each test uses only keys that start with its own name.</summary>
+/// <summary>A cluster of one that the tests of a class share. Each test uses only keys that start with its own name. Many tests count revisions, so
+/// classes, which run in parallel, cannot share a node.</summary>
 public sealed class OneNode : IAsyncLifetime
 {
     /// <summary>The value of <c>--max-value-size</c>.</summary>
@@ -55,10 +56,4 @@ public sealed class OneNode : IAsyncLifetime
 
     /// <summary>A key that no other test uses.</summary>
     internal static string Key([CallerMemberName] string test = "") => test;
-}
-
-[CollectionDefinition(Name)]
-public sealed class OneNodeCollection : ICollectionFixture<OneNode>
-{
-    public const string Name = "one node";
 }

@@ -7,8 +7,7 @@ using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Telemetry;
 
-[Collection(OneNodeCollection.Name)]
-public sealed class ServerTelemetryTests(OneNode node)
+public sealed class ServerTelemetryTests(OneNode node) : IClassFixture<OneNode>
 {
     [Fact]
     public async Task GrpcCalls_TwoServersInOneProcess_CountByMethodAndCodeOnTheirOwnServer()
