@@ -4,6 +4,7 @@
 
 REPO=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 BUILD_DIR="$REPO/.build"
+TEST_RESULTS="$BUILD_DIR/test-results"
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_SKIP_FIRST_TIME_EXPERIENCE=1
 
 # WRAPPER_FAILED: the wrapper itself failed. Neither kvctl nor raftstore uses that code.
@@ -78,6 +79,13 @@ print_failed_tests() {
   ' "$1" | sed 's/&lt;/</g; s/&gt;/>/g; s/&quot;/"/g; s/&amp;/\&/g'
 }
 
+# Prints how many tests of these TRX files passed, failed and were skipped. A missing file has no tests.
+count_tests() {
+  { cat "$@" 2>/dev/null || true; } | awk -F '"' '
+    /<Counters total=/ { total += $2; executed += $4; passed += $6 }
+    END { print passed + 0, executed - passed, total - executed }'
+}
+
 # Prints where the time of the tests in TRX file $1 went. Tests run in parallel, so the seconds add up to more than the run.
 print_slowest_classes() {
   echo "The slowest classes, in seconds:"
@@ -89,12 +97,11 @@ print_slowest_classes() {
 # Runs "dotnet test" on the solution with these options, and prints the total last. Fails if a test failed, a test process
 # crashed, or no test passed. Without a filter, it also fails if a project ran no test.
 test_with_total() {
-  local results=$BUILD_DIR/test-results code=0 project total executed passed
-  local trx=$results/tests.trx
+  local trx=$TEST_RESULTS/tests.trx code=0 project passed failed skipped
   require_dotnet
-  rm -rf "$results"
-  mkdir -p "$results"
-  (cd "$REPO" && dotnet test "$@" --logger "trx;LogFileName=tests.trx" --results-directory "$results") || code=1
+  rm -rf "$TEST_RESULTS"
+  mkdir -p "$TEST_RESULTS"
+  (cd "$REPO" && dotnet test "$@" --logger "trx;LogFileName=tests.trx" --results-directory "$TEST_RESULTS") || code=1
   touch "$trx"
   for project in "$REPO"/tests/*.Tests; do
     if [[ $* != *--filter* ]] && ! grep -qF "/${project##*/}.dll\"" "$trx"; then
@@ -103,13 +110,13 @@ test_with_total() {
     fi
   done
 
-  read -r total executed passed < <(awk -F '"' '/<Counters total=/ { t += $2; e += $4; p += $6 } END { print t + 0, e + 0, p + 0 }' "$trx")
+  read -r passed failed skipped < <(count_tests "$trx")
   sed -nE '/outcome="NotExecuted"/,/<\/UnitTestResult>/s/.*<Message>([^<]*).*/skipped: \1/p' "$trx" | sort | uniq -c
   print_slowest_classes "$trx"
   print_failed_tests "$trx"
-  ((code == 0 || passed < executed)) || echo "The run failed, although no test did: see the output above."
-  echo "$passed passed, $((executed - passed)) failed, $((total - executed)) skipped"
-  ((code == 0 && passed > 0 && passed == executed))
+  ((code == 0 || failed > 0)) || echo "The run failed, although no test did: see the output above."
+  echo "$passed passed, $failed failed, $skipped skipped"
+  ((code == 0 && passed > 0 && failed == 0))
 }
 
 # Fails, and says what to do, if a source file is not formatted.
