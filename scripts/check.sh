@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks what must hold before you submit a change: the format, a Release build
-# without warnings, and every test.
+# without warnings from the analyzers, and "dotnet test".
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 

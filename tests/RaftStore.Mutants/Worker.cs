@@ -2,8 +2,8 @@ using System.Diagnostics;
 
 namespace RaftStore.Mutants;
 
-/// <summary>A process that runs one trial after another (see <see cref="StartupHook"/>). A new process would spend ten times as long in the JIT compiler
-/// as in the trial, so it is replaced only after it has crashed or hung.</summary>
+/// <summary>A process that runs one trial after another (see <see cref="StartupHook"/>). A new process would spend far longer in the JIT compiler
+/// than in the trial, so it is replaced only after it has crashed or hung.</summary>
 internal sealed class Worker(string repository, string program) : IDisposable
 {
     /// <summary>Tells the runtime which library has the <see cref="StartupHook"/>.</summary>
