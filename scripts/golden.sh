@@ -1,20 +1,21 @@
 #!/usr/bin/env bash
-# Records a data directory and a backup as golden test data. Every later version
-# must open them with the same keys, revisions and state hashes.
+# Records a data directory, a snapshot and a backup target as golden test data.
+# Every build of the same rules version must open them with the same keys,
+# revisions and state hashes. Run it after raising the rules version.
 #
-#   scripts/golden.sh NAME
+#   scripts/golden.sh
 #
-# It writes tests/RaftStore.Server.Tests/Cluster/Golden/NAME.tar.gz, and needs curl. Run
-# it for each release and each new rules version. CHECKOUT=DIR records the build
-# of another checkout. PORT=N uses the ports N and N+1; the default is 7490.
+# It replaces the archive in tests/RaftStore.Server.Tests/Cluster/Golden, and
+# needs curl. It refuses to record a version twice. PORT=N uses the ports N and
+# N+1; the default is 7490.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-if (($# != 1)) || [[ $1 == -* ]]; then
+if (($# != 0)); then
   usage
   exit "$USAGE"
 fi
 
-programs=${CHECKOUT:-$REPO}/scripts
+folder=tests/RaftStore.Server.Tests/Cluster/Golden
 port=${PORT:-7490}
 url=http://127.0.0.1:$port
 work=$(mktemp -d)
@@ -22,7 +23,7 @@ pid=
 trap '[[ -z $pid ]] || kill "$pid"; rm -rf "$work"' EXIT
 
 start() {
-  "$programs/raftstore" --data "$work/data" --listen "$url" --peer-listen "127.0.0.1:$((port + 1))" \
+  "$REPO/scripts/raftstore" --data "$work/data" --listen "$url" --peer-listen "127.0.0.1:$((port + 1))" \
     --zone golden --leader-priority 1 "$@" >>"$work/log" 2>&1 &
   pid=$!
   curl -fsS --retry 300 --retry-delay 1 --retry-all-errors -o /dev/null "$url/readyz" 2>/dev/null || die 1 "The node did not start: $(<"$work/log")"
@@ -39,7 +40,7 @@ call() { curl -sS ${1:+-u "$1:secret"} -X "$2" -H 'Content-Type: application/jso
 
 field() { sed -E "s/.*\"$1\":\"?([0-9]+).*/\1/"; }
 
-# Every kind of command, and every case in which two rules versions differ. $1 is a digit that keeps the rounds apart.
+# Every kind of command, and the cases whose rules are most likely to change. $1 is a digit that keeps the rounds apart.
 round() {
   local token session revision
   call root PUT "/v1/kv/plain/$1/[1-300]" "value $1"
@@ -105,7 +106,7 @@ round() {
   call root PUT "/v1/quotas?prefix64=_w" '{"maxKeys":0}' "Idempotency-Key: binary-$1"
   call root DELETE "/v1/quotas?prefix=ada/quota/$(($1 - 1))/"
 
-  # More logins than rules version 5 keeps. curl repeats the request for each fragment, and does not send the fragment.
+  # More logins than every user is guaranteed. curl repeats the request for each fragment, and does not send the fragment.
   call ada POST '/v1/auth/login#[1-1001]' '{"user":"ada","password":"secret"}'
   call root POST /v1/auth/tokens '{"name":"machine'"$1"'","roles":["ada"]}'
 
@@ -123,9 +124,12 @@ round() {
   while [[ $(call root GET '/v1/kv/{ttl,renewed}/short') == *expires* ]]; do sleep 0.2; done
 }
 
-# The first round ends up in a snapshot, the second one only in the log.
+# The first round ends up in a snapshot, the second one only in the log and in the archived changes.
 {
   start --snapshot-log-size 64KiB
+  until call "" GET /v1/status | grep -q '"rulesVersion"'; do sleep 0.2; done
+  archive=$folder/rules-$(call "" GET /v1/status | field rulesVersion).tar.gz
+  [[ ! -e $REPO/$archive ]] || die 1 "$archive exists. If the tests refuse it, the change is incompatible: raise the version in RulesVersion.cs."
   call "" PUT /v1/auth/roles/ada '{"permissions":[{"prefix":"ada/","access":"readwrite"}]}'
   call "" PUT /v1/auth/users/ada '{"password":"secret","roles":["ada"]}'
   call "" PUT /v1/auth/users/root '{"password":"secret","roles":["root"]}'
@@ -133,15 +137,19 @@ round() {
   round 1
   until compgen -G "$work/data/snapshots/*.snap"; do call root PUT /v1/kv/filler "$(printf '%08000d' 0)"; done
   stop
-  start
+  printf '%064d\n' 0 >"$work/key"
+  start --backup-to "$work/target" --backup-key-file "$work/key"
+  until call root GET /v1/backups | grep -q '"lastSuccess"'; do sleep 0.2; done
   call root POST /v1/leases '{"ttl":"87600h","id":"-9223372036854775808"}'
   round 2
+  until (($(call root GET /v1/backups | field archivedRevision) == $(call root GET /v1/status | field revision))); do sleep 0.2; done
 } >/dev/null
 
 call root GET '/v1/kv?prefix=' >"$work/keys.json"
 call root GET /v1/status >"$work/status.json"
 curl -fsS -u root:secret -o "$work/backup.snap" "$url/v1/snapshot"
 stop
-mkdir -p "$REPO/tests/RaftStore.Server.Tests/Cluster/Golden"
-tar -C "$work" --owner=0 --group=0 --numeric-owner -czf "$REPO/tests/RaftStore.Server.Tests/Cluster/Golden/$1.tar.gz" data keys.json status.json backup.snap
-say "Wrote tests/RaftStore.Server.Tests/Cluster/Golden/$1.tar.gz"
+rm -rf "${REPO:?}/$folder"
+mkdir "$REPO/$folder"
+tar -C "$work" --owner=0 --group=0 --numeric-owner -czf "$REPO/$archive" data keys.json status.json backup.snap target key
+say "Wrote $archive"

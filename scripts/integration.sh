@@ -35,8 +35,8 @@
 #                 traces arrive over OTLP
 #   Install       follows docs/install.md on three Debian systems with systemd;
 #                 needs root and scripts/package.sh, so it runs only if named
-#   Upgrade       a rolling upgrade from an older commit, and the way back;
-#                 FROM=COMMIT chooses a later one than 63842dad
+#   Upgrade       a rolling upgrade to a next version that only this suite
+#                 builds, and the way back
 #   Vault         Vault moves its storage from Consul, and fails over
 #   Zones         real delay between network namespaces: slow leaders, zones,
 #                 what distance costs, and ten minutes of overload
@@ -164,27 +164,24 @@ if [[ $* == *Install* ]]; then
   bootstrap_debian "$tools/debian" --variant=apt --include=systemd-sysv,openssh-server
 fi
 
-# Builds the server of a commit into $2. The sources are unpacked outside this checkout, whose build settings must not apply.
-build_commit() (
+# Builds the server of the next version into $1, from a patched copy of the sources. The copy is outside this checkout, so
+# that no other build can pick it up.
+build_next_version() (
   sources=$(mktemp -d)
   trap 'rm -rf "$sources"' EXIT
-  git archive "$1" | tar -x -C "$sources"
+  tar -c --exclude=bin --exclude=obj src Directory.* global.json | tar -x -C "$sources"
   cd "$sources"
-  dotnet_build src/raftstore -c Release -p:RunAnalyzers=false -o "$sources/out" >&2
-  mkdir -p "${2%/*}"
-  mv "$sources/out" "$2"
+  git apply "$REPO/tests/RaftStore.Integration/Upgrade/next-version.patch"
+  rm -rf "$1"
+  dotnet_build src/raftstore -c Release -o "$1" >&2
 )
 
 require_dotnet
 cd "$REPO"
 if [[ $* == *Upgrade* ]]; then
-  # The oldest commit whose data this build supports.
-  from=$(git rev-parse -q --verify "${FROM:-63842dad}^{commit}") || die 1 "This clone lacks the commit ${FROM:-63842dad}. Run 'git fetch --unshallow'."
-  export OLD_RAFTSTORE=$tools/raftstore-$from/raftstore.dll
-  if [[ ! -f $OLD_RAFTSTORE ]]; then
-    say "Building ${from:0:7} …"
-    build_commit "$from" "${OLD_RAFTSTORE%/*}"
-  fi
+  say "Building the next version …"
+  build_next_version "$BUILD_DIR/next-version"
+  export NEXT_RAFTSTORE=$BUILD_DIR/next-version/raftstore.dll
 fi
 
 if [[ $* == *Packages* ]]; then

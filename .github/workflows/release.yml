@@ -42,8 +42,6 @@ jobs:
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
-          # The suite Upgrade builds an older commit.
-          fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-dotnet@d4c94342e560b34958eacfc5d055d21461ed1c5d # v5.0.0
         with:
@@ -56,7 +54,7 @@ jobs:
         run: sudo --preserve-env env "PATH=$PATH" .ci/run
       - name: Follow docs/install.md on three Debian machines
         run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Install
-      - name: Upgrade a cluster from an older commit, and roll it back
+      - name: Upgrade a cluster to a next version, and roll it back
         run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Upgrade
       - name: Build programs from the NuGet packages, and run the sample
         run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Packages

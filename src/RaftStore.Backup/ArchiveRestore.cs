@@ -72,7 +72,7 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
                 (goesOn, EntryId entry) = Read(file, reader =>
                 {
                     ChangeArchiveReader changes = BackupArchive.OpenChanges(file, reader, progress);
-                    linked.Add(changes.Previous ?? "");
+                    linked.Add(changes.Previous);
                     return (replay.Apply(changes), reader.Metadata.LastIncluded);
                 });
                 last = entry.Index > last.Index ? entry : last;
@@ -118,7 +118,7 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
         if (replay.KeysInDoubt is { } keys)
         {
             Doubt($"at {ArchiveFile.Format(point.Time!.Value)}, the store was at one of the {Range(keys)}. Their times are in doubt: a leader's clock was "
-                + "wrong and has stepped, or they were written before rules version 7. Choose one with --revision");
+                + "wrong and has stepped, or they have no time. Choose one with --revision");
         }
 
         if (replay.TablesInDoubt is { } tables && !point.KeysOnly)
@@ -153,13 +153,12 @@ internal sealed class ArchiveRestore(BackupArchive archive, RestorePoint point, 
             Doubt($"the newest file, {lost.Path}, is missing or damaged. All keys can be restored, but users or settings may have changed since");
         }
 
-        if (catalog.IsManifestLost)
+        if (catalog.Manifest is null)
         {
             Doubt(FormattableString.Invariant($"{catalog.Cluster}/manifest is missing or damaged, so nothing proves that revision {reached} is the newest"));
         }
 
-        _warnings.Add($"the archive ends at {ArchiveFile.Format(plan.Max(file => file.Time))}. If the cluster had later changes, they were not archived"
-            + (catalog.Manifest is null ? ", or the target does not list them" : ""));
+        _warnings.Add($"the archive ends at {ArchiveFile.Format(plan.Max(file => file.Time))}. If the cluster had later changes, they were not archived");
     }
 
     private void Doubt(string what) => _warnings.Add(point.AllowsInexact ? what : throw new BackupException(BackupError.InDoubt, what));

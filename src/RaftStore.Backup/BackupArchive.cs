@@ -76,9 +76,6 @@ public sealed class BackupArchive : IDisposable
     /// <summary>The target's absolute path; null for S3.</summary>
     public string? Directory { get; }
 
-    /// <summary>The keys of the key file; null without encryption.</summary>
-    public BackupKeys? Keys => _keys;
-
     /// <summary>Identifies the key that encrypts new files; null without encryption.</summary>
     public string? KeyId => _keys?.Id;
 
@@ -117,7 +114,19 @@ public sealed class BackupArchive : IDisposable
     public bool IsPruned(ArchiveFile file) => ReadManifest(file.Cluster)?.Keeps(file) == false;
 
     /// <summary>The cluster's manifest; null if it is missing or damaged.</summary>
-    public BackupManifest? ReadManifest(ClusterId cluster) => Use(() => ReadManifest(cluster, out _));
+    public BackupManifest? ReadManifest(ClusterId cluster) => Use(() =>
+    {
+        try
+        {
+            using RetryingFile stored = new(_target, new BackupManifest(cluster).Path);
+            byte[] bytes = new byte[Math.Min(stored.LengthBytes, BackupManifest.MaxBytes)];
+            return BackupManifest.Decode(cluster, bytes.AsSpan(0, stored.Read(0, bytes)));
+        }
+        catch (BackupException failure) when (failure.Error is BackupError.NotFound or BackupError.Unreadable)
+        {
+            return null;
+        }
+    });
 
     /// <summary>Replaces the cluster's manifest, and reads it back.</summary>
     public void Publish(BackupManifest manifest) => Use(() =>
@@ -125,7 +134,7 @@ public sealed class BackupArchive : IDisposable
         _target.Write(manifest.Path, sink => sink(manifest.Encode()));
 
         // Another node may have replaced it meanwhile, so any intact manifest will do.
-        return ReadManifest(manifest.Cluster, out _) ?? throw new BackupException(BackupError.Unreadable, $"{manifest.Path} is damaged right after writing");
+        return ReadManifest(manifest.Cluster) ?? throw new BackupException(BackupError.Unreadable, $"{manifest.Path} is damaged right after writing");
     });
 
     /// <summary>Writes a file, reads it back and checks its checksums. A full backup that passes the check is marked as verified. A file that fails the check
@@ -314,7 +323,7 @@ public sealed class BackupArchive : IDisposable
     private BackupCatalog List(ClusterId cluster, BackupManifest? known) => Use(() =>
     {
         DeleteFailed();
-        BackupManifest? found = ReadManifest(cluster, out bool isDamaged);
+        BackupManifest? found = ReadManifest(cluster);
         BackupManifest named = known is null ? found ?? new(cluster) : found?.Merge(known) ?? known;
         HashSet<ArchiveFile> missing = [];
         IEnumerable<ArchiveFile> listed = ListBackups(cluster).Select(file => file with { IsVerified = file.IsVerified || named.Keeps(file) });
@@ -327,12 +336,6 @@ public sealed class BackupArchive : IDisposable
         long from = _showsDeleted ? 0 : known is null ? named.FirstRevision
             : backups.LastOrDefault(backup => named.Keeps(backup) && !named.Lost.Contains(backup))?.Revision ?? named.FirstRevision;
         SortedSet<ArchiveFile> changes = new(Changes(cluster, from, long.MaxValue).Except(_failed), ArchiveFile.ByName);
-        if (known is null && backups.Max is { } newestBackup)
-        {
-            // Files from before rules version 7 have no links. So also list from where the cluster does, which is after any deleted files.
-            changes.UnionWith(Changes(cluster, newestBackup.Revision, long.MaxValue).Except(_failed));
-        }
-
         if (named.Last?.Revision >= from)
         {
             Find(named.Last, changes, missing);
@@ -341,12 +344,11 @@ public sealed class BackupArchive : IDisposable
         FollowLinks(changes, missing, Math.Max(from, backups.Min?.Revision ?? 0));
 
         // A running node may have pruned files since the manifest was read.
-        BackupManifest newest = missing.Count == 0 ? named : ReadManifest(cluster, out _)?.Merge(named) ?? named;
+        BackupManifest newest = missing.Count == 0 ? named : ReadManifest(cluster)?.Merge(named) ?? named;
         return new BackupCatalog(cluster, [.. backups], [.. changes])
         {
             Manifest = _showsDeleted ? found?.WithFound([.. backups, .. changes]) : found,
             Missing = [.. missing.Where(newest.Keeps).Order(ArchiveFile.ByName)],
-            IsManifestLost = isDamaged || (found is null && changes.Max is { } last && LinkOf(last) is not null),
         };
     });
 
@@ -399,23 +401,6 @@ public sealed class BackupArchive : IDisposable
         }
     }
 
-    private BackupManifest? ReadManifest(ClusterId cluster, out bool isDamaged)
-    {
-        try
-        {
-            using RetryingFile stored = new(_target, new BackupManifest(cluster).Path);
-            byte[] bytes = new byte[Math.Min(stored.LengthBytes, BackupManifest.MaxBytes)];
-            BackupManifest? manifest = BackupManifest.Decode(cluster, bytes.AsSpan(0, stored.Read(0, bytes)));
-            isDamaged = manifest is null;
-            return manifest;
-        }
-        catch (BackupException failure) when (failure.Error is BackupError.NotFound or BackupError.Unreadable)
-        {
-            isDamaged = failure.Error == BackupError.Unreadable;
-            return null;
-        }
-    }
-
     /// <inheritdoc cref="ListChanges"/>
     private IEnumerable<ArchiveFile> Changes(ClusterId cluster, long from, long to) => from >= to ? [] : _target
         .List(ArchiveFile.FolderOf(cluster, isFull: false), ArchiveFile.FirstNameOf(from), to == long.MaxValue ? LastName : ArchiveFile.FirstNameOf(to))
@@ -445,7 +430,7 @@ public sealed class BackupArchive : IDisposable
         }
         catch (Exception damage) when (damage is FormatException or DataDirectoryException)
         {
-            string finding = damage is DataDirectoryException found ? found.Diagnosis : $"{file.Path} is damaged. {damage.Message}";
+            string finding = damage is DataDirectoryException found ? found.Diagnosis : $"{file.Path} cannot be used. {damage.Message}";
             throw new BackupException(BackupError.Unreadable, finding.TrimEnd('.'), damage);
         }
     });

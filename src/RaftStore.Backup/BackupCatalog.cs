@@ -24,11 +24,8 @@ public sealed record RestorableRange(long FirstRevision, DateTime FirstTime, lon
 /// history. A restore cannot continue past a gap between files.</remarks>
 public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile> Backups, IReadOnlyList<ArchiveFile> Changes)
 {
-    /// <summary>The target's manifest; null if it is lost, or if a build without manifests wrote the files.</summary>
+    /// <summary>The target's manifest; null if it is missing or damaged.</summary>
     public BackupManifest? Manifest { get; init; }
-
-    /// <summary>True if there should be a manifest, but it is missing or unreadable.</summary>
-    public bool IsManifestLost { get; init; }
 
     /// <summary>The files that the manifest or another file names, but that do not exist or cannot be used.</summary>
     public IReadOnlyList<ArchiveFile> Missing { get; init; } = [];

@@ -21,20 +21,13 @@ public sealed partial class BackupKeys
 {
     private const int KeyBytes = 32, SaltBytes = 32, HeaderBytes = 8 + SaltBytes, ChunkBytes = 64 << 10, TagBytes = 16, MaxFileBytes = 64 << 10;
 
-    private readonly string _path;
-
-    // The first secret encrypts, if _canEncrypt.
+    // The first secret encrypts.
     private readonly Secret[] _secrets;
-    private readonly bool _canEncrypt;
-    private readonly HashSet<string> _warned = [];
 
-    private BackupKeys(string path, Secret[] secrets, bool canEncrypt) => (_path, _secrets, _canEncrypt) = (path, secrets, canEncrypt);
+    private BackupKeys(Secret[] secrets) => _secrets = secrets;
 
     /// <summary>The id of the key that encrypts new files, as eight hexadecimal digits.</summary>
     public string Id => _secrets[0].Id;
-
-    /// <summary>Called once per key, if a file turns out to be encrypted with something that was not meant as a key, such as a comment.</summary>
-    public Action<string>? Warn { get; set; }
 
     private static ReadOnlySpan<byte> Magic => "RSBKENC1"u8;
 
@@ -42,9 +35,8 @@ public sealed partial class BackupKeys
     private static partial Regex KeyFormat { get; }
 
     /// <summary>Reads a key file: text with one key per line and comment lines that start with <c>#</c>, or exactly 32 bytes that are not text.</summary>
-    /// <remarks>A line can encrypt only if it is 64 or more hexadecimal digits, or 32 bytes in base64. The secret is the line's text. Earlier builds
-    /// encrypted with any line of 32 characters or more, or with the whole file if it was not ASCII. All of those still decrypt.</remarks>
-    /// <exception cref="BackupException">The file cannot be read, or holds nothing that can decrypt.</exception>
+    /// <remarks>A key is 64 or more hexadecimal digits, or 32 bytes in base64. The secret is the line's text.</remarks>
+    /// <exception cref="BackupException">The file cannot be read, has no key, or has a line that is neither a key nor a comment.</exception>
     public static BackupKeys Load(string path)
     {
         byte[] content = new byte[MaxFileBytes];
@@ -60,45 +52,26 @@ public sealed partial class BackupKeys
 
         if (content.Length == KeyBytes && !Utf8.IsValid(content))
         {
-            return new BackupKeys(path, [new Secret(content, Warning: null)], canEncrypt: true);
+            return new BackupKeys([new Secret(content)]);
         }
 
         // The reader skips a byte order mark, and decodes the UTF-16 that Windows PowerShell writes.
         using StreamReader text = new(new MemoryStream(content));
-        ILookup<bool, string> byIsComment = text.ReadToEnd().Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
-            .ToLookup(line => line[0] == '#');
-        string[] keys = [.. byIsComment[false]];
-        List<Secret> secrets =
-        [
-            .. keys.Select(key => new Secret(Encoding.UTF8.GetBytes(key), Warning: null)),
-            .. byIsComment[true].Select(comment => new Secret(Encoding.UTF8.GetBytes(comment), $"a comment in {path}. Anybody who guesses the comment can "
-                + "read and forge such files. Take a new backup with a real key, and remove the comment once these files are pruned")),
-        ];
-        if (!Ascii.IsValid(content))
+        string[] lines = text.ReadToEnd().Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        string[] keys = Array.FindAll(lines, line => line[0] != '#');
+        if (content.Length == MaxFileBytes || keys.Length == 0 || !Array.TrueForAll(keys, KeyFormat.IsMatch))
         {
-            secrets.Add(new Secret(content, $"all of {path}, not with one of its lines. Keep an unchanged copy of that file until these files are pruned"));
+            throw new BackupException(BackupError.InvalidArgument, $"{path} must hold a key, and each line that is not a # comment must be one: "
+                + "64 hexadecimal digits, or 32 bytes in base64. Create one with: openssl rand -hex 32");
         }
 
-        secrets.RemoveAll(secret => secret.Bytes.Length < KeyBytes);
-        return content.Length < MaxFileBytes && secrets.Count > 0
-            ? new BackupKeys(path, [.. secrets], canEncrypt: keys is [string first, ..] && KeyFormat.IsMatch(first)) : throw NoKey(path);
-    }
-
-    /// <summary>Does nothing if the first key has a format that may encrypt.</summary>
-    /// <exception cref="BackupException">The file can only decrypt.</exception>
-    public void RequireEncryptionKey()
-    {
-        if (!_canEncrypt)
-        {
-            throw NoKey(_path);
-        }
+        return new BackupKeys(Array.ConvertAll(keys, key => new Secret(Encoding.UTF8.GetBytes(key))));
     }
 
     /// <summary>Encrypts the output of the <paramref name="write"/> callback, and passes the ciphertext to <paramref name="sink"/>.</summary>
     /// <param name="path">The file's path below the target.</param>
     public void Encrypt(string path, SnapshotSink sink, Action<SnapshotSink> write)
     {
-        RequireEncryptionKey();
         byte[] salt = RandomNumberGenerator.GetBytes(SaltBytes);
         using AesGcm cipher = CipherOf(_secrets[0].Bytes, salt, path);
         byte[] chunk = new byte[ChunkBytes + TagBytes];
@@ -140,20 +113,11 @@ public sealed partial class BackupKeys
     public IReadableFile Decrypt(IReadableFile file, string path, string id)
     {
         Secret secret = _secrets.First(known => known.Id == id);
-        if (secret.Warning is not null && _warned.Add(id))
-        {
-            Warn?.Invoke($"an earlier build encrypted the files of key {id} with {secret.Warning}");
-        }
-
         byte[] header = new byte[HeaderBytes];
         return file.Read(0, header) == HeaderBytes && header.AsSpan().StartsWith(Magic)
             ? new DecryptedFile(file, CipherOf(secret.Bytes, header[Magic.Length..], path))
             : throw new FormatException("Its first bytes are not those of an encrypted backup.");
     }
-
-    private static BackupException NoKey(string path) => new(BackupError.InvalidArgument,
-        $"the first line of {path} that is not a # comment must be a key: 64 hexadecimal digits, or 32 bytes in base64. "
-        + "Create one with: openssl rand -hex 32. If backups exist, keep the old key unchanged, on a later line or in a copy of the file");
 
     private static string IdOf(byte[] secret) =>
         Convert.ToHexStringLower(HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, outputLength: 4, info: "raftstore backup key id"u8.ToArray()));
@@ -169,8 +133,7 @@ public sealed partial class BackupKeys
         return nonce;
     }
 
-    /// <param name="Warning">What the secret is and what to do about it, if it was not meant as a key.</param>
-    private sealed record Secret(byte[] Bytes, string? Warning)
+    private sealed record Secret(byte[] Bytes)
     {
         public string Id { get; } = IdOf(Bytes);
     }

@@ -60,7 +60,7 @@ public sealed record BackupManifest(ClusterId Cluster)
     /// <summary>Takes back a file that was lost, and can be read again.</summary>
     public BackupManifest WithRecovered(ArchiveFile file) => (file.After is null ? With(file) : this) with { Repaired = Repaired.Remove(file) };
 
-    /// <summary>Adds the verified backups of a listing, such as those of a build that wrote no manifest. Lost backups stay lost.</summary>
+    /// <summary>Adds the verified backups of a listing, such as one whose node crashed before it wrote the manifest. Lost backups stay lost.</summary>
     public BackupManifest WithListed(IEnumerable<ArchiveFile> backups) =>
         this with { Backups = Backups.Union(backups.Where(backup => backup.IsVerified && !Repaired.Contains(backup))) };
 

@@ -20,7 +20,7 @@ public sealed record ChangeLogResponse(long Since, IReadOnlyList<RevisionChanges
 /// <param name="Puts">The number of puts.</param>
 /// <param name="Deletes">The number of deleted and expired keys.</param>
 /// <param name="Changes">The first of these changes, in the order in which they were made.</param>
-/// <param name="Time">The time on the leader's clock; absent if the revision is older than rules version 7.</param>
+/// <param name="Time">The time on the leader's clock; absent if it was not recorded.</param>
 /// <param name="TimeInDoubt">True if that clock disagrees with a later one by more than a second.</param>
 /// <param name="CommonPrefix">The longest prefix that all counted keys share, base64 in JSON; absent if <paramref name="Changes"/> lists them all.</param>
 public sealed record RevisionChanges(

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv;
 
-/// <summary>When a change was made, and by whom. The default value means unknown, as for changes from before <see cref="RulesVersion.V7"/>.</summary>
+/// <summary>When a change was made, and by whom. The default value means unknown, as for keys that were restored from a snapshot of etcd.</summary>
 /// <param name="TimeMs">The leader's time of day, in milliseconds since 1970; 0 if unknown. It is information only, and may go backwards.</param>
 /// <param name="Account">The author's account number, 0 for an anonymous caller, or <see cref="LeaseExpiry"/>.</param>
 public readonly record struct Attribution(long TimeMs, long Account)

@@ -60,13 +60,12 @@ public enum AdminResult
     /// <summary>The member's state cannot be trusted, because it differs from the majority's state.</summary>
     MajorityDiffers = 18,
 
+    /// <summary>The learner has too little memory for the store.</summary>
+    TooSmall = 19,
+
     /// <summary>The cluster has had no leader for so long that the caller should try another node. Nothing was changed. This result is never sent to another
     /// node.</summary>
-    NoLeader = 19,
-
-    /// <summary>The learner has too little memory for the store. This result is sent as <see cref="NotCaughtUp"/> with a flag, because earlier builds refuse an
-    /// unknown number.</summary>
-    TooSmall = 20,
+    NoLeader = 20,
 }
 
 /// <summary>The outcome of a membership change, a leadership transfer or a repair.</summary>

@@ -24,14 +24,13 @@ public sealed record EtcdSnapshot(KvSnapshotInfo Facts, BackupFile? Origin, Auth
     private const string AnnexIgnored = "RaftStore wrote this file, but its own part is ignored, because the file was cut short or etcd has used it. Tokens, "
         + "administrative permissions, settings, quotas, locks, times, authors and passwords that etcd cannot check are lost. Use an intact copy if you can";
 
-    /// <summary>True if <see cref="Read"/> is the reader for a file. False for RaftStore's own snapshots, also if an earlier version embedded one.</summary>
+    /// <summary>True if <see cref="Read"/> is the reader for a file. False for RaftStore's own snapshots.</summary>
     /// <exception cref="DataDirectoryException">The file is damaged.</exception>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
     public static bool Recognizes(IFileSystem files, string path)
     {
         using IFile file = files.Open(path, FileOpenMode.Read);
-        using SnapshotFileReader? embedded = OpenEmbedded(files, path);
-        return embedded?.ReadBlock().Span.StartsWith(StateAnnex.Magic) ?? HasMagic(file, BoltFormat.HeaderBytes, EmbeddedSnapshot.DatabaseMagic);
+        return EmbeddedSnapshot.IsIn(files, path) || HasMagic(file, BoltFormat.HeaderBytes, EmbeddedSnapshot.DatabaseMagic);
     }
 
     /// <summary>Checks and reads a file, a page at a time. Free pages and buckets about etcd's members are covered only by the SHA-256.</summary>

@@ -42,7 +42,7 @@ public sealed class MaintenanceClient
     /// <param name="aboveRevision">The last known revision of the store that clients migrate from; 0 if unknown.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The store's new revision.</returns>
-    /// <exception cref="RaftStoreException">Status 400: the revision would exceed 2^50. Status 503: a member has not been upgraded.</exception>
+    /// <exception cref="RaftStoreException">Status 400: the revision would exceed 2^50.</exception>
     public async Task<long> BumpRevisionAsync(long aboveRevision, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(aboveRevision);

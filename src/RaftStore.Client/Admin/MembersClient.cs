@@ -87,8 +87,7 @@ public sealed class MembersClient
 
     /// <summary>Finalizes a rolling upgrade: raises the rules version to the newest that the members support. After finalization, older builds can no longer
     /// run in the cluster. Repeating the call changes nothing.</summary>
-    /// <exception cref="RaftStoreException">Status 409: a member is down or not upgraded. Status 404: the responding node's version is too old to support
-    /// finalization.</exception>
+    /// <exception cref="RaftStoreException">Status 409: a member is down or not upgraded.</exception>
     public async Task<FinalizeUpgradeResponse> FinalizeUpgradeAsync(CancellationToken cancellationToken = default)
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/cluster/finalize").WithJson(new(), ApiJson.Default.FinalizeUpgradeRequest);

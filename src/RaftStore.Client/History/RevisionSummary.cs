@@ -28,7 +28,7 @@ public sealed class RevisionSummary
     /// <summary>The revision.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>The time and the author; null if the revision is older than rules version 7.</summary>
+    /// <summary>The time and the author; null if they were not recorded.</summary>
     public ChangeInfo? Info { get; init; }
 
     /// <summary>The number of puts.</summary>

@@ -20,8 +20,8 @@ public sealed record StoreEntry(ByteSequence Key, ByteSequence Value)
     /// <summary>The id of the key's lease; 0 for none. A key with a TTL has a lease of its own, which can be renewed like any other.</summary>
     public long Lease { get; init; }
 
-    /// <summary>The time and the author of this version. Only a get with <see cref="ReadOptions.WithLastChange"/> sets it. Null if the version is older than
-    /// rules version 7.</summary>
+    /// <summary>The time and the author of this version. Only a get with <see cref="ReadOptions.WithLastChange"/> sets it. Null if they were not
+    /// recorded, as for a key that was restored from a snapshot of etcd.</summary>
     public ChangeInfo? LastChange { get; init; }
 
     /// <summary>Reads the value as JSON.</summary>

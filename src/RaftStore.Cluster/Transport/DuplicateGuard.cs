@@ -46,7 +46,7 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
         lock (_gate)
         {
             // A duplicate lacks what the first process has done since the copy. It must not take over while the first one restarts.
-            if (newcomer.Incarnation != 0 && _refused.Find(refusal => refusal.IsOf(member, newcomer)) is { } known)
+            if (_refused.Find(refusal => refusal.IsOf(member, newcomer)) is { } known)
             {
                 throw Refuse(member, newcomer, known.Peer);
             }
@@ -162,7 +162,7 @@ internal sealed class DuplicateGuard(Func<Member, string, PeerProcess?> probe, A
 internal sealed record DuplicateProcess(string Name, string Address, string RefusedAddress);
 
 /// <summary>One run of a member's program.</summary>
-/// <param name="Incarnation">See <see cref="HandshakeResponse.Incarnation"/>; 0 if unknown, as in the requests of earlier builds.</param>
+/// <param name="Incarnation">See <see cref="HandshakeResponse.Incarnation"/>; 0 if unknown, as for a member that has not connected yet.</param>
 /// <param name="Address">The peer address that the process advertised, or at which it was reached.</param>
 internal readonly record struct PeerProcess(ulong Incarnation, string Address)
 {

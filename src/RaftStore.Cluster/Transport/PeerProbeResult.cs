@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
@@ -7,6 +8,9 @@ namespace RaftStore.Cluster.Transport;
 /// <param name="Error">Why the probe failed; empty if it succeeded.</param>
 internal readonly record struct PeerProbeResult(PeerInfo? Node, string Error)
 {
+    /// <summary>True if a node responded, but has no version in common with this one.</summary>
+    public bool IsOtherVersion { get; init; }
+
     /// <summary>Probes an address. Returns after about <paramref name="timeoutMs"/>, even if the resolver hangs.</summary>
     public static async Task<PeerProbeResult> AskAsync(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
     {
@@ -32,7 +36,7 @@ internal readonly record struct PeerProbeResult(PeerInfo? Node, string Error)
         }
         catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
         {
-            return new PeerProbeResult(null, e.Message);
+            return new PeerProbeResult(null, e.Message) { IsOtherVersion = e is HandshakeException { Refusal: HandshakeRefusal.Version } };
         }
     }
 }

@@ -16,12 +16,11 @@ public sealed record ChangeArchiveHeader(long AfterRevision, long Revision, long
 /// <code>
 /// header
 ///   0  8 bytes  "RSKVCHGS"
-///   8  u32  format, 1
+///   8  u32  the rules version; see RulesVersionTable.FormatOf
 ///  12  u32  records
 ///  16  i64  the fields of ChangeArchiveHeader, in their order
-///  64  the records of the settings, the users, the rules version, the quotas (without usage) and the deleted accounts,
-///      as of the last change; then the changes, oldest first
-///      From rules version 7, the records also hold the leaders' clocks, one link, and the recent changes of tables.
+///  64  the records of the settings, the users, the rules version, the quotas (without usage), the deleted accounts and the leaders' clocks,
+///      as of the last change; the recent changes of tables, at least one; one link; then the changes, oldest first
 ///
 /// record
 ///   0  u32  the table's id
@@ -44,7 +43,6 @@ public sealed record ChangeArchiveHeader(long AfterRevision, long Revision, long
 /// </remarks>
 internal static class ChangeArchiveFormat
 {
-    internal const uint Format = 1;
     internal const int HeaderBytes = 64;
     internal const int RecordHeaderBytes = 8;
     internal const int ChangeBytes = 40;

@@ -27,11 +27,12 @@ public sealed class ChangeArchiveReader
         _readBlock = readBlock;
         ReadOnlySpan<byte> head = Read(ChangeArchiveFormat.HeaderBytes).Span;
         (uint format, uint records) = ChangeArchiveFormat.Unpack(ChangeArchiveFormat.NumberAt(head, 1));
-        if (!head.StartsWith(ChangeArchiveFormat.Magic) || format != ChangeArchiveFormat.Format)
+        if (!head.StartsWith(ChangeArchiveFormat.Magic))
         {
-            throw Invalid($"The file is not a list of changes of format {ChangeArchiveFormat.Format}. If a newer RaftStore wrote it, use that version.");
+            throw Invalid($"The file is not a list of changes.");
         }
 
+        RulesVersionTable.CheckFormat(format);
         Header = new ChangeArchiveHeader(ChangeArchiveFormat.NumberAt(head, 2), ChangeArchiveFormat.NumberAt(head, 3), ChangeArchiveFormat.NumberAt(head, 4),
             ChangeArchiveFormat.NumberAt(head, 5), ChangeArchiveFormat.NumberAt(head, 6), ChangeArchiveFormat.NumberAt(head, 7));
         if (Header is not { AfterRevision: > 0, Revision: < 1L << 53, Changes: >= 0 } || Header.Revision < Header.AfterRevision)
@@ -51,16 +52,15 @@ public sealed class ChangeArchiveReader
 
         if (TableChanges.Count == 0)
         {
-            // Before rules version 7, the tables may have changed at any point up to the end of the list.
-            TableChanges.Add(new TableChange(Header.AppliedIndex, Header.Revision, TimeMs: 0, ClusterTimeMs: 0));
+            throw Invalid($"The list does not say when its tables changed.");
         }
     }
 
     /// <summary>Describes the list.</summary>
     public ChangeArchiveHeader Header { get; }
 
-    /// <summary>The name of the file with the changes before these; empty if there is none, and null if the list is from before rules version 7.</summary>
-    public string? Previous { get; private set; }
+    /// <summary>The name of the file with the changes before these; empty if there is none.</summary>
+    public string Previous { get; private set; } = "";
 
     /// <summary>The settings, the users, the rules version, the quotas and the leaders' clocks at the end of the list.</summary>
     internal StateTableSet Tables { get; } = new();

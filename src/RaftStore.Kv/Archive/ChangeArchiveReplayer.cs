@@ -85,7 +85,7 @@ public sealed class ChangeArchiveReplayer
     /// readers.</summary>
     /// <returns>False if the list has a revision after the target, so the caller must not apply further lists. A list that was merely written after the target
     /// time does not end the replay, because its author may have been partitioned and missed earlier changes.</returns>
-    /// <exception cref="FormatException">The change list is invalid or too old, begins after the store's revision, or does not continue the backup's history.
+    /// <exception cref="FormatException">The change list is invalid, begins after the store's revision, or does not continue the backup's history.
     /// A failed replay leaves the store unusable.</exception>
     public bool Apply(ChangeArchiveReader changes)
     {
@@ -108,7 +108,7 @@ public sealed class ChangeArchiveReplayer
         _covered = Math.Max(_covered, end);
         _state.BumpRevision(header.TimeMs <= _target.TimeMs ? end : 0);
         UseTablesUpToTarget(changes);
-        RulesVersionTable.RequireSupported(_state.Tables, hasKeys: _state.Totals.Versions > 0);
+        RulesVersionTable.RequireRules(_state.Tables, hasKeys: _state.Totals.Versions > 0);
         EndRevision(publishes: true);
         if (_state.Revision == header.Revision && _state.Totals.LiveKeys != header.Keys)
         {
@@ -162,13 +162,12 @@ public sealed class ChangeArchiveReplayer
 
                 EndRevision(publishes: _state.AppliedIndex % ReclaimInterval == 0);
 
-                // The change may depend on the rules version of its list, even if the list's other tables are from after the target.
+                // A backup from before the log's first command has no rules, and a store with keys needs them.
                 if (_state.Rules == RulesVersion.None)
                 {
                     UseTables(changes);
                 }
 
-                _state.Rules = change.Attribution.IsKnown && _state.Rules < RulesVersion.V7 ? RulesVersion.V7 : _state.Rules;
                 BeginRevision(_applied = change.Revision);
             }
 

@@ -49,13 +49,11 @@ public static class ChangeArchiveWriter
 
     private static void WriteHeader(IBufferWriter<byte> target, ChangeArchiveHeader header, KvView view, string previous)
     {
-        // Builds that know only older rules cannot read the newer records, and a cluster may still go back to such a build.
-        bool isV7 = view.Rules >= RulesVersion.V7;
-        TableView[] tables = [.. ChangeArchiveFormat.TablesOf(view.Summary.Tables), .. isV7 ? [view.Table<ClockView>()] : Array.Empty<TableView>()];
-        TableChange[] tableChanges = isV7 ? TableChangeLog.Since(view.TableChanges, header.AfterRevision) : [];
-        int records = (int)tables.Sum(table => table.Count) + tableChanges.Length + (isV7 ? 1 : 0);
+        TableView[] tables = [.. ChangeArchiveFormat.TablesOf(view.Summary.Tables), view.Table<ClockView>()];
+        TableChange[] tableChanges = TableChangeLog.Since(view.TableChanges, header.AfterRevision);
+        int records = (int)tables.Sum(table => table.Count) + tableChanges.Length + 1;
         target.Write(ChangeArchiveFormat.Magic);
-        ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(ChangeArchiveFormat.Format, records),
+        ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(RulesVersionTable.FormatOf(view.Summary.Tables), records),
             header.AfterRevision, header.Revision, header.AppliedIndex, header.TimeMs, header.Keys, header.Changes);
         foreach (TableView table in tables)
         {
@@ -72,12 +70,9 @@ public static class ChangeArchiveWriter
                 change.Index, change.Revision, change.TimeMs, change.ClusterTimeMs);
         }
 
-        if (isV7)
-        {
-            byte[] link = Encoding.UTF8.GetBytes(previous);
-            ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(ChangeArchiveFormat.LinkId, link.Length));
-            target.Write(link);
-        }
+        byte[] link = Encoding.UTF8.GetBytes(previous);
+        ChangeArchiveFormat.WriteNumbers(target, ChangeArchiveFormat.Pack(ChangeArchiveFormat.LinkId, link.Length));
+        target.Write(link);
     }
 
     private static void WriteChange(ArrayBufferWriter<byte> target, in KvItemSpan change, long timeMs, LeasesView leases)

@@ -122,7 +122,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
         AuthView before = entry.State.Auth.Current;
         entry.State.Auth.Change(IsEnabled, Puts, Removals);
-        foreach (AuthRecordId id in entry.State.Rules >= RulesVersion.V7 ? Removals.Concat(Puts.Select(record => record.Id)) : [])
+        foreach (AuthRecordId id in Removals.Concat(Puts.Select(record => record.Id)))
         {
             if (before.Content.GetValueOrDefault(id) is AuthAccount former
                 && (entry.State.Auth.Current.Content.GetValueOrDefault(id) as AuthAccount)?.Number != former.Number)

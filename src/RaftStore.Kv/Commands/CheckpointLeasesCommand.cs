@@ -5,7 +5,7 @@ using RaftStore.Kv.Tables;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Records when leases were last renewed in memory, so that they can expire. Their next renewal must go through the log. Only the leader proposes this
-/// command. Needs <see cref="RulesVersion.V8"/>.</summary>
+/// command.</summary>
 /// <param name="Leases">From 1 to <see cref="MaxCount"/> leases. Those that are not <see cref="KvLease.IsRenewedInMemory"/> are ignored. The age is in
 /// milliseconds before this entry's cluster time. It is negative if the response to a renewal may still be on its way.</param>
 /// <remarks>

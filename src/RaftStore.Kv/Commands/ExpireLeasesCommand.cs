@@ -11,14 +11,14 @@ namespace RaftStore.Kv.Commands;
 /// leases because clients could not renew them while there was no leader. Including the term in the command also prevents a deposed leader from expiring leases
 /// when it wakes from a process pause.</param>
 /// <param name="Work">Stop after about this many leases and keys; from 1 to <see cref="MaxWork"/>.</param>
-/// <param name="CutoffMs">Leases that end after this cluster time stay, even if the entry's own time is later. Needs <see cref="RulesVersion.V6"/>.</param>
+/// <param name="CutoffMs">Leases that end after this cluster time stay, even if the entry's own time is later.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 11, format 1, flags 0, 0
 ///  4  u32  how many numbers follow
 ///  8  i64  the term
-/// 16  i64  the work; omitted if it is the maximum and no cutoff follows
-/// 24  i64  the cutoff; omitted if there is none
+/// 16  i64  the work
+/// 24  i64  the cutoff
 /// </code>
 /// </remarks>
 public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireLeasesCommand.MaxWork, long CutoffMs = long.MaxValue)
@@ -27,9 +27,6 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
     /// <summary>Maximum number of leases and keys that one entry processes. Processing this many leases and keys blocks other writes for a few
     /// milliseconds.</summary>
     public const int MaxWork = 1000;
-
-    private const int WorkAt = 16;
-    private const int CutoffAt = 24;
 
     static byte ICommand<ExpireLeasesCommand>.Kind => 11;
 
@@ -42,8 +39,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
     public int ValueBytes => 0;
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Encode() => CutoffMs != long.MaxValue ? CommandLayout.EncodeNumbers(11, Term, Work, CutoffMs)
-        : Work == MaxWork ? CommandLayout.EncodeNumbers(11, Term) : CommandLayout.EncodeNumbers(11, Term, Work);
+    public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(11, Term, Work, CutoffMs);
 
     static bool ICommand<ExpireLeasesCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
@@ -52,19 +48,13 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
     static string? ICommand<ExpireLeasesCommand>.Read(ReadOnlySpan<byte> bytes, out ExpireLeasesCommand command)
     {
         command = default;
-        (bool hasWork, bool hasCutoff) = (bytes.Length > WorkAt, bytes.Length > CutoffAt);
-        if (CommandLayout.CheckNumbers(bytes, hasCutoff ? 3 : hasWork ? 2 : 1) is { } error)
+        if (CommandLayout.CheckNumbers(bytes, 3) is { } error)
         {
             return error;
         }
 
-        command = new ExpireLeasesCommand(
-            CommandLayout.NumberAt(bytes, 0),
-            hasWork ? CommandLayout.NumberAt(bytes, 1) : MaxWork,
-            hasCutoff ? CommandLayout.NumberAt(bytes, 2) : long.MaxValue);
-        return command.Term <= 0 ? "leases cannot expire in term 0"
-            : command.Work is < 1 or > MaxWork || (hasWork && !hasCutoff && command.Work == MaxWork) ? "an expiry of leases has too little or too much work"
-            : hasCutoff && command.CutoffMs is < 0 or long.MaxValue ? "an expiry of leases has an invalid cutoff" : null;
+        command = new ExpireLeasesCommand(CommandLayout.NumberAt(bytes, 0), CommandLayout.NumberAt(bytes, 1), CommandLayout.NumberAt(bytes, 2));
+        return command is { Term: > 0, Work: >= 1 and <= MaxWork, CutoffMs: >= 0 } ? null : "an expiry of leases has an impossible term, work or cutoff";
     }
 
     bool ICommand<ExpireLeasesCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => true;
@@ -80,8 +70,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         }
         else if (state.Leases.Count > 0)
         {
-            LeaseExtensionKind kind = state.Rules >= RulesVersion.V8 ? LeaseExtensionKind.BoundedGrace : LeaseExtensionKind.Grace;
-            state.Leases.ExtendAll(new LeaseExtension(Term, state.ClusterTimeMs, kind));
+            state.Leases.ExtendAll(new LeaseExtension(Term, state.ClusterTimeMs));
         }
 
         return entry.Unchanged(KvStatus.Done);

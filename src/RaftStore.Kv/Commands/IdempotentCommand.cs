@@ -94,12 +94,6 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         // SettledUpTo.
         IdempotencyKey key = new(state.Account, Key);
         IdempotencyRecord? found = state.Results.Find(key, forgottenMs);
-        if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)
-        {
-            // An upgraded cluster may have inherited this result under account 0. The lookup can evict a result, so it is part of rules version 5.
-            found = old;
-        }
-
         bool isOpen = SessionKey.Parse(Key) is not { } ofSession || IsOpen(state, entry.Permissions, key.Account, ofSession, Acknowledged);
         if (found is { } known)
         {

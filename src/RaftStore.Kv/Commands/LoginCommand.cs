@@ -67,16 +67,15 @@ public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICo
         LoginTable logins = state.Tables.Get<LoginTable>();
         if (NowMs > 0 || logins.Contains(Login.Hash))
         {
-            bool isV6 = state.Rules >= RulesVersion.V6;
-            logins.RemoveExpired(NowMs, isV6 ? MaxRemovals : int.MaxValue);
+            logins.RemoveExpired(NowMs, MaxRemovals);
             bool isNew = logins.Remove(Login.Hash) != Login.Account;
             int own = logins.CountOf(Login.Account);
-            if (isNew && own >= LoginTable.GuaranteedCount && !(isV6 && HasCapacity(state, logins, own)))
+            if (isNew && own >= LoginTable.GuaranteedCount && !HasCapacity(state, logins, own))
             {
                 logins.Evict(Login.Account);
             }
 
-            logins.Add(Login with { UsedIndex = isV6 ? state.AppliedIndex : 0 });
+            logins.Add(Login with { UsedIndex = state.AppliedIndex });
         }
 
         return entry.Unchanged(KvStatus.Done);

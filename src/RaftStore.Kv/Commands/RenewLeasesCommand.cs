@@ -4,8 +4,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Renews leases. The result has a part for each lease, in the same order. From <see cref="RulesVersion.V8"/> on, the leader may then renew these
-/// leases in memory (<see cref="KvLease.IsRenewedInMemory"/>).</summary>
+/// <summary>Renews leases. The result has a part for each lease, in the same order. The leader may then renew these leases in memory
+/// (<see cref="KvLease.IsRenewedInMemory"/>).</summary>
 /// <param name="Ids">The leases' ids, from 1 to <see cref="MaxCount"/> of them.</param>
 /// <remarks>
 /// <code>
@@ -73,7 +73,7 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
             return result;
         }
 
-        state.Leases.Renew(lease, state.ClusterTimeMs, continuesInMemory: state.Rules >= RulesVersion.V8);
+        state.Leases.Renew(lease, state.ClusterTimeMs, continuesInMemory: true);
         return result with { Status = KvStatus.Done, Lease = new LeaseGrant(lease.Id, lease.TtlMs) };
     }
 }

@@ -6,7 +6,7 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Gives the keys of a prefix the values that they had at an earlier revision, in one new revision. A key is left alone if it has a lease, or had one
-/// at that revision. The values come from the history, so the entry is small however many keys it restores. Needs <see cref="RulesVersion.V7"/>.</summary>
+/// at that revision. The values come from the history, so the entry is small however many keys it restores.</summary>
 /// <param name="Prefix">Empty for all keys.</param>
 /// <param name="To">The revision to return to; at least 0.</param>
 /// <param name="UnchangedSince">The command fails if the prefix has changed after this revision, apart from keys with a lease. At least

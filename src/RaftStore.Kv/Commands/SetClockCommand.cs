@@ -5,7 +5,7 @@ using RaftStore.Kv.Tables;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Gives the time of day at this entry's cluster time. Later revisions take their times from it. The leader proposes the command before its first
-/// write, and whenever its clock steps. Needs <see cref="RulesVersion.V7"/>.</summary>
+/// write, and whenever its clock steps.</summary>
 /// <param name="TimeMs">Milliseconds since 1970, from 1 to <see cref="Attribution.MaxTimeMs"/>.</param>
 /// <param name="IdleMs">In the first command of a term: for how many milliseconds the leader saw no new entry before its election. Cluster time stood still
 /// for at least this long. Null for a step of the clock within a term.</param>

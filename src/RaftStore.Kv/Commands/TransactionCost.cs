@@ -54,7 +54,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <param name="chosen">A new object in which this method records the chosen branch.</param>
     internal IEnumerable Check(TransactionPlan plan, TransactionBranch chosen)
     {
-        bool limitsComparisons = state?.Rules >= RulesVersion.V6;
+        bool limitsComparisons = state is not null;
         long comparisonCost = CountsKeys || limitsComparisons ? CountCompared(plan) : 0;
         if ((limitsComparisons && comparisonCost > HardLimits.MaxComparedKeys)
             || (CountsKeys && (_rangeKeys > limits.MaxRangeKeys || plan.Total > Math.Max(HardLimits.MaxPlainOperations, limits.MaxRangeKeys))))

@@ -215,7 +215,7 @@ public sealed class StateExporter : IDisposable
     /// <summary>Updates the address of a moved version. There is no such entry if the version is history, or was found after its move.</summary>
     private static void Follow(Span<UInt128> entries, UInt128 moved, long address)
     {
-        // Changes from before rules version 3 may share an id, and earlier moves leave their addresses unsorted.
+        // Keys that were restored from a snapshot of etcd may share an id, and earlier moves leave their addresses unsorted.
         UInt128 id = moved & ~AddressMask;
         int before = entries.BinarySearch(id - 1);
         for (int i = before < 0 ? ~before : before + 1; i < entries.Length && (entries[i] & ~AddressMask) == id; i++)

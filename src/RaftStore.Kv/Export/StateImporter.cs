@@ -54,7 +54,7 @@ public sealed class StateImporter : IDisposable
         }
 
         Require(_state.Tables.Freeze().Equals(_header.Tables), "its tables do not match their hash");
-        RulesVersionTable.RequireSupported(_state.Tables, hasKeys: _header.EntryCount > 0);
+        RulesVersionTable.RequireRules(_state.Tables, hasKeys: _header.EntryCount > 0);
         byte[] history = Take(StateAnnex.HistoryBytes);
         _historySum = BinaryPrimitives.ReadUInt128LittleEndian(history);
         long lastChangeMs = BinaryPrimitives.ReadInt64LittleEndian(history.AsSpan(16));

@@ -4,8 +4,7 @@ namespace RaftStore.Kv.Mvcc;
 
 /// <summary>The position of a change in history, like etcd's main and sub revision. A read "as of" a change id sees that change and all earlier ones.</summary>
 /// <param name="Revision">The revision that made the change.</param>
-/// <param name="Ordinal">The change's number within its revision, from 0. In history inherited from before rules version 3, the ordinal is always 0
-/// and changes are ordered by key.</param>
+/// <param name="Ordinal">The change's number within its revision, from 0.</param>
 internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparable<ChangeId>
 {
     /// <summary>An id that sorts after every change.</summary>

@@ -204,15 +204,13 @@ internal sealed class VersionStore : IDisposable
             return;
         }
 
-        // Pack revision, order and address into one number, so that sorting dereferences no pointers. Events with ordinal 0 stay in key order: in the history
-        // that an upgraded cluster inherited from before rules version 3, every ordinal is 0.
+        // Pack revision, ordinal and address into one number, so that sorting dereferences no pointers.
         using NativeSegment scratch = new((int)(Events.End * 2 * sizeof(long)));
         Span<UInt128> events = MemoryMarshal.Cast<byte, UInt128>(scratch.Bytes);
         for (int i = 0; i < events.Length; i++)
         {
             KeyVersion version = EventAt(i);
-            uint order = version.Stamp.Ordinal == 0 ? (uint)i : (1U << 31) + (uint)version.Stamp.Ordinal;
-            events[i] = ((((UInt128)version.ModRevision << 32) | order) << AddressBits) | (ulong)version.Address;
+            events[i] = ((((UInt128)version.ModRevision << 32) | (uint)version.Stamp.Ordinal) << AddressBits) | (ulong)version.Address;
         }
 
         events.Sort();

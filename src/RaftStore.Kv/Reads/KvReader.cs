@@ -175,13 +175,13 @@ public sealed class KvReader : IDisposable
         }
     }
 
-    /// <summary>Like <see cref="WriteSnapshot"/>, but writes compressed values as they are in memory, if the state's rules allow it. Such a snapshot is smaller
-    /// and loads faster, but its bytes may differ between builds.</summary>
+    /// <summary>Like <see cref="WriteSnapshot"/>, but writes compressed values as they are in memory. Such a snapshot is smaller and loads faster,
+    /// but its bytes may differ between builds.</summary>
     /// <param name="progress">Called from time to time with the bytes written so far, and with their number if no value were compressed.</param>
     /// <exception cref="KvInvariantException">The state in memory does not match its hash; the written bytes are useless.</exception>
     public void WriteCompressedSnapshot(IBufferWriter<byte> target, Action<long, long>? progress = null)
     {
-        SnapshotWriter writer = new(Store, View.Summary, target, SnapshotFormat.AllowsCompression(View.Rules));
+        SnapshotWriter writer = new(Store, View.Summary, target, keepsCompression: true);
         foreach (long writtenBytes in writer.Steps())
         {
             progress?.Invoke(writtenBytes, writer.UncompressedBytes);

@@ -311,7 +311,7 @@ public sealed class KvSnapshotLoader
         _original = _original.Length > 0 ? _original : new byte[HardLimits.MaxKeyBytes + ValueCompression.MaxValueBytes];
         stored[.._keyBytes].CopyTo(_original);
         int valueBytes = ValueCompression.TryDecompress(stored[_keyBytes..], _original.AsSpan(_keyBytes));
-        return valueBytes >= 0 && SnapshotFormat.AllowsCompression(_state!.Rules)
+        return valueBytes >= 0
             ? _original.AsSpan(0, _keyBytes + valueBytes)
             : throw Invalid($"The snapshot holds an invalid compressed value at revision {_stamp.ModRevision}.");
     }
@@ -341,7 +341,7 @@ public sealed class KvSnapshotLoader
             throw Invalid($"The snapshot's tables do not match the hash that it records.");
         }
 
-        RulesVersionTable.RequireSupported(_state.Tables, hasKeys: _keysLeft > 0);
+        RulesVersionTable.RequireRules(_state.Tables, hasKeys: _keysLeft > 0);
         ExpectKeyOrEnd();
     }
 

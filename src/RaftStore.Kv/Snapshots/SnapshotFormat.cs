@@ -11,7 +11,7 @@ namespace RaftStore.Kv.Snapshots;
 /// <code>
 /// header
 ///   0  8 bytes  "RSKVSNAP"
-///   8  u32  format, 3
+///   8  u32  the rules version; see RulesVersionTable.FormatOf
 ///  12  u32  tables
 ///  16  i64  revision
 ///  24  i64  compacted revision
@@ -50,10 +50,10 @@ namespace RaftStore.Kv.Snapshots;
 ///  40  u32  bytes of the value as it is stored; bit 31 is set if an attribution follows, and bit 30 if the value is compressed
 ///  44  i32  ordinal: the number of earlier changes in the same revision
 ///  48  the attribution, if there is one: i64 time of day, i64 account
-///      the value; a compressed one is its original length as an i32, then an LZ4 block (from rules version 8 on)
+///      the value; a compressed one is its original length as an i32, then an LZ4 block
 /// </code>
 /// The snapshot ends with the last key. A snapshot does not contain the event log. The loader rebuilds the event log from the versions that are newer than the
-/// dropped revision. The rebuilt events are sorted by revision, then ordinal, then key.
+/// dropped revision. The rebuilt events are sorted by revision, then ordinal.
 /// </remarks>
 internal static class SnapshotFormat
 {
@@ -64,8 +64,6 @@ internal static class SnapshotFormat
     internal const int KeyHeaderBytes = 8;
 
     internal const int VersionHeaderBytes = 48;
-
-    private const uint Format = 3;
 
     private const uint AttributedFlag = 1U << 31;
 
@@ -88,14 +86,10 @@ internal static class SnapshotFormat
     /// <summary>True if the value that follows this version header is compressed.</summary>
     internal static bool IsCompressed(ReadOnlySpan<byte> source) => (BinaryPrimitives.ReadUInt32LittleEndian(source[40..]) & CompressedFlag) != 0;
 
-    /// <summary>True if a snapshot may hold compressed values. Builds from before these rules cannot read them, and are gone once the rules are
-    /// active.</summary>
-    internal static bool AllowsCompression(RulesVersion rules) => rules >= RulesVersion.V8;
-
     internal static void WriteHeader(Span<byte> target, StateSummary summary, int tables)
     {
         Magic.CopyTo(target);
-        BinaryPrimitives.WriteUInt32LittleEndian(target[8..], Format);
+        BinaryPrimitives.WriteUInt32LittleEndian(target[8..], RulesVersionTable.FormatOf(summary.Tables));
         BinaryPrimitives.WriteInt32LittleEndian(target[12..], tables);
         BinaryPrimitives.WriteInt64LittleEndian(target[16..], summary.Revision);
         BinaryPrimitives.WriteInt64LittleEndian(target[24..], summary.CompactedRevision);
@@ -137,12 +131,7 @@ internal static class SnapshotFormat
             throw new FormatException("This is not a snapshot of a RaftStore state machine.");
         }
 
-        uint format = BinaryPrimitives.ReadUInt32LittleEndian(source[8..]);
-        if (format != Format)
-        {
-            throw new FormatException(FormattableString.Invariant($"This version reads snapshot format {Format}, but the snapshot has format {format}."));
-        }
-
+        RulesVersionTable.CheckFormat(BinaryPrimitives.ReadUInt32LittleEndian(source[8..]));
         StateSummary summary = new()
         {
             Revision = BinaryPrimitives.ReadInt64LittleEndian(source[16..]),

@@ -102,15 +102,8 @@ internal sealed class LeaseTable : StateTable
     /// <summary>Extends all leases, for the leader of a new term.</summary>
     internal void ExtendAll(LeaseExtension leader)
     {
-        // A stricter kind of extension can end leases earlier than they are queued: those that the previous extension kept alive.
-        long outdatedUpToMs = Term == 0 || leader.Kind <= _leader.Kind ? long.MinValue
-            : _leader.RenewedMs + (_leader.Kind == LeaseExtensionKind.FullTtl ? KvLease.MaxTtlMs : LeaseExtension.GraceMs);
-        (_leader, _view) = (leader, null);
-        foreach ((long QueuedExpiryMs, long Id) outdated in _order.TakeWhile(queued => queued.QueuedExpiryMs <= outdatedUpToMs).ToArray())
-        {
-            _order.Remove(outdated);
-            Put(Enqueue(_leases[outdated.Id]));
-        }
+        _leader = leader;
+        _view = null;
     }
 
     /// <summary>Removes a lease. This method does not delete the attached keys, which still refer to the removed lease until they are next changed.</summary>
@@ -276,7 +269,7 @@ internal sealed class LeaseTable : StateTable
 ///  0  i64  0, or the lease's id
 ///  8  i64  the leader's term, or the time to live in milliseconds
 /// 16  i64  cluster time of the renewal
-/// 24  i64  the extension's kind; or 1 for a single-key lease, 2 for a session, else 0, plus 4 if the lease is renewed in memory
+/// 24  i64  0; or 1 for a single-key lease, 2 for a session, else 0, plus 4 if the lease is renewed in memory
 /// 32  i64  0, or the session's highest settled sequence number
 /// 40  i64  0, or the account that granted the lease
 /// </code>
@@ -293,7 +286,7 @@ public sealed class LeasesView : TableView
     {
         _leases = leases;
         _leader = leader;
-        Hash = unchecked(sum + Hash128.Of([(ulong)leader.Term, (ulong)leader.RenewedMs]) + (ulong)leader.Kind);
+        Hash = unchecked(sum + Hash128.Of([(ulong)leader.Term, (ulong)leader.RenewedMs]));
     }
 
     /// <summary>The bytes charged to the quota for each lease. The charge approximates a lease's size in memory, which is larger than its size in a
@@ -326,7 +319,7 @@ public sealed class LeasesView : TableView
         byte[] record = new byte[RecordBytes];
         if (_leader.Term > 0)
         {
-            Write(record, 0, _leader.Term, _leader.RenewedMs, (long)_leader.Kind, 0, 0);
+            Write(record, 0, _leader.Term, _leader.RenewedMs, 0, 0, 0);
             yield return record;
         }
 
@@ -364,8 +357,8 @@ public sealed class LeasesView : TableView
         long owner = BinaryPrimitives.ReadInt64LittleEndian(record[40..]);
         if (id == 0)
         {
-            leader = new LeaseExtension(number, renewedMs, unchecked((LeaseExtensionKind)kind));
-            return number > 0 && renewedMs >= 0 && kind is >= 0 and <= (long)LeaseExtensionKind.BoundedGrace && settledUpTo == 0 && owner == 0;
+            leader = new LeaseExtension(number, renewedMs);
+            return number > 0 && renewedMs >= 0 && kind == 0 && settledUpTo == 0 && owner == 0;
         }
 
         bool isInMemory = (kind & InMemoryFlag) != 0;

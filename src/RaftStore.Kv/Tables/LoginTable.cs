@@ -10,7 +10,7 @@ namespace RaftStore.Kv.Tables;
 /// <param name="ExpiresMs">When the token expires, in milliseconds since 1970.</param>
 public readonly record struct LoginSession(UInt128 Hash, long Account, long SecretRevision, long ExpiresMs)
 {
-    /// <summary>The entry that created or last extended the login; 0 if that was before <see cref="RulesVersion.V6"/>.</summary>
+    /// <summary>The entry that created or last extended the login.</summary>
     internal long UsedIndex { get; init; }
 
     /// <summary>False if a field is out of range.</summary>
@@ -20,7 +20,7 @@ public readonly record struct LoginSession(UInt128 Hash, long Account, long Secr
 /// <summary>All logins that have not ended.</summary>
 internal sealed class LoginTable : StateTable
 {
-    /// <summary>The number of logins that every user may have, even in a full store. Before <see cref="RulesVersion.V6"/>, no user may have more.</summary>
+    /// <summary>The number of logins that every user may have, even in a full store.</summary>
     internal const int GuaranteedCount = 1000;
 
     private readonly SortedSet<(long ExpiresMs, UInt128 Hash)> _order = [];
@@ -130,7 +130,7 @@ public readonly record struct LoginEvictions(long Count, long Account, int Login
 /// 16  i64   the user's number
 /// 24  i64   the revision of the password
 /// 32  i64   when it ends, in milliseconds since 1970
-/// 40  i64   the entry that created or last extended it; omitted if that was before rules version 6
+/// 40  i64   the entry that created or last extended it
 /// </code>
 /// </remarks>
 public sealed class LoginsView : TableView
@@ -138,7 +138,7 @@ public sealed class LoginsView : TableView
     /// <summary>The bytes charged to the quota for each login. This amount is roughly what a login takes in memory.</summary>
     internal const int StoredBytesEach = 256;
 
-    private const int RecordBytes = 40;
+    private const int RecordBytes = 48;
 
     private readonly ImmutableSortedDictionary<UInt128, LoginSession> _logins;
 
@@ -169,7 +169,7 @@ public sealed class LoginsView : TableView
     internal static bool TryRead(ReadOnlySpan<byte> record, out LoginSession login)
     {
         login = default;
-        if (record.Length is not (RecordBytes or RecordBytes + sizeof(long)))
+        if (record.Length != RecordBytes)
         {
             return false;
         }
@@ -180,19 +180,19 @@ public sealed class LoginsView : TableView
             SecretRevision: BinaryPrimitives.ReadInt64LittleEndian(record[24..]),
             ExpiresMs: BinaryPrimitives.ReadInt64LittleEndian(record[32..]))
         {
-            UsedIndex = record.Length > RecordBytes ? BinaryPrimitives.ReadInt64LittleEndian(record[RecordBytes..]) : 0,
+            UsedIndex = BinaryPrimitives.ReadInt64LittleEndian(record[40..]),
         };
-        return login.IsValid && (record.Length == RecordBytes || login.UsedIndex > 0);
+        return login.IsValid && login.UsedIndex > 0;
     }
 
     private static byte[] ToRecord(LoginSession login)
     {
-        byte[] record = new byte[RecordBytes + sizeof(long)];
+        byte[] record = new byte[RecordBytes];
         BinaryPrimitives.WriteUInt128LittleEndian(record, login.Hash);
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(16), login.Account);
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(24), login.SecretRevision);
         BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(32), login.ExpiresMs);
-        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(RecordBytes), login.UsedIndex);
-        return login.UsedIndex > 0 ? record : record[..RecordBytes];
+        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(40), login.UsedIndex);
+        return record;
     }
 }

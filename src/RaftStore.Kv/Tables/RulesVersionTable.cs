@@ -4,12 +4,8 @@ namespace RaftStore.Kv.Tables;
 internal sealed class RulesVersionTable : StateTable
 {
     /// <summary>Why a log or a snapshot from before <see cref="RulesVersion.Oldest"/> is refused, and what to do.</summary>
-    internal const string TooOld = "The data was written under a rules version below 5, which this build does not support. To upgrade it, run the build of "
-        + "commit 63842dad on it, run kvctl upgrade finalize, take a snapshot (kvctl snapshot save), and restore that with this build. See docs/upgrades.md.";
-
-    /// <summary>The settings of a new cluster of commit 63842dad. Raising its rules to version 5 changed them to <see cref="KvLimits.Default"/>.</summary>
-    internal static readonly KvLimits FormerDefaults =
-        new() { QuotaBytes = 8L << 30, MaxKeyBytes = 4096, MaxValueBytes = 1 << 20, MaxRangeKeys = 10_000, HistoryAgeMs = 600_000 };
+    internal const string TooOld = "An older version of RaftStore wrote this data, and this version cannot read it. Nothing was changed. To move the keys, "
+        + "run the older version and kvctl export, then kvctl import into a new cluster. See 'Older data' in docs/upgrades.md.";
 
     private RulesVersionView _view = new(RulesVersion.None);
 
@@ -22,21 +18,36 @@ internal sealed class RulesVersionTable : StateTable
     /// <inheritdoc/>
     internal override long StoredBytes => 0;
 
-    /// <summary>Checks the rules of a restored state. A state from before a log's first command is empty under any rules, and gets this build's
-    /// default settings.</summary>
-    /// <exception cref="FormatException">Something was written under a version below <see cref="RulesVersion.Oldest"/>.</exception>
-    internal static void RequireSupported(StateTableSet tables, bool hasKeys)
+    /// <summary>The version that the header of a snapshot or of a list of changes names. It follows the state's rules, so that the previous build can read
+    /// the file until an upgrade is finalized.</summary>
+    internal static uint FormatOf(TableViews tables)
     {
-        if (tables.Get<RulesVersionTable>().Version >= RulesVersion.Oldest)
-        {
-            return;
-        }
+        RulesVersion rules = tables.Get<RulesVersionView>().Version;
+        return (uint)(rules == RulesVersion.None ? RulesVersion.Oldest : rules);
+    }
 
-        SettingsTable settings = tables.Get<SettingsTable>();
-        settings.Limits = settings.Limits == FormerDefaults ? KvLimits.Default : settings.Limits;
-        if (hasKeys || !tables.Freeze().Equals(new StateTableSet().Freeze()))
+    /// <summary>Checks the version in a header. This must come first, because the records of another version may have any layout.</summary>
+    /// <exception cref="FormatException">This build does not support the version.</exception>
+    internal static void CheckFormat(uint format)
+    {
+        if (format < (uint)RulesVersion.Oldest)
         {
             throw new FormatException(TooOld);
+        }
+
+        if (format > (uint)RulesVersion.Latest)
+        {
+            throw new FormatException(FormattableString.Invariant($"This data needs rules version {format}. Use a newer version of RaftStore."));
+        }
+    }
+
+    /// <summary>Checks that a restored state has rules. Only the empty state from before a log's first command has none.</summary>
+    /// <exception cref="FormatException">The state has data, but no rules.</exception>
+    internal static void RequireRules(StateTableSet tables, bool hasKeys)
+    {
+        if (tables.Get<RulesVersionTable>().Version == RulesVersion.None && (hasKeys || !tables.Freeze().Equals(new StateTableSet().Freeze())))
+        {
+            throw new FormatException("The state has data, but no rules version.");
         }
     }
 
@@ -50,9 +61,7 @@ internal sealed class RulesVersionTable : StateTable
         }
 
         Version = (RulesVersion)BinaryPrimitives.ReadInt32LittleEndian(record);
-        return Version <= RulesVersion.Latest
-            ? Version > RulesVersion.None
-            : throw new FormatException(FormattableString.Invariant($"The snapshot needs rules version {Version:D}. Use a newer version of RaftStore."));
+        return Version is >= RulesVersion.Oldest and <= RulesVersion.Latest;
     }
 }
 

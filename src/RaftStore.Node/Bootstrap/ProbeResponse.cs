@@ -34,8 +34,7 @@ public static class ProbeResponse
     {
         if (response.Refusal != HandshakeRefusal.None)
         {
-            throw new HandshakeException($"refused ({response.Refusal}): {(response.Reason.Length <= HandshakeRules.MaxReasonLength ? response.Reason : "")}",
-                response.Refusal);
+            throw HandshakeRules.ToException(response);
         }
 
         bool isValid = NodeName.IsValid(response.Name)

@@ -34,8 +34,7 @@ internal static class AdminCodec
     public static AdminResponseRecord ToRecord(AdminResponse response) => new()
     {
         RequestId = response.Id,
-        Result = response.Outcome is { } outcome ? (uint)(outcome.Result == AdminResult.TooSmall ? AdminResult.NotCaughtUp : outcome.Result) : NotLeader,
-        IsTooSmall = response.Outcome?.Result == AdminResult.TooSmall,
+        Result = response.Outcome is { } outcome ? (uint)outcome.Result : NotLeader,
         Member = response.Outcome?.Member.Value ?? 0,
         Repair = response.Outcome is { Repair: var repair } && repair != default ? ToRecord(repair) : null,
     };
@@ -59,9 +58,9 @@ internal static class AdminCodec
             return new AdminResponse(envelope.From, envelope.To, envelope.Term, record.RequestId, Outcome: null);
         }
 
-        return record.Result <= (uint)AdminResult.MajorityDiffers && TryRead(record.Repair, out RepairStatus repair)
+        return record.Result <= (uint)AdminResult.TooSmall && TryRead(record.Repair, out RepairStatus repair)
             ? new AdminResponse(envelope.From, envelope.To, envelope.Term, record.RequestId,
-                new AdminOutcome(record.IsTooSmall ? AdminResult.TooSmall : (AdminResult)record.Result, new NodeId(record.Member), repair))
+                new AdminOutcome((AdminResult)record.Result, new NodeId(record.Member), repair))
             : null;
     }
 

@@ -74,7 +74,10 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
         (_, NodeId from, NodeId to, long term) = envelope;
         Message? message = kind switch
         {
-            FrameKind.Heartbeat => new Heartbeat(from, to, term, reader.Number(), reader.Number(), reader.Number(-1), reader.Number(), reader.Number()),
+            FrameKind.Heartbeat => new Heartbeat(from, to, term, reader.Number(), reader.Number(), reader.Number(-1), reader.Number(), reader.Number())
+            {
+                IsCommitStalled = reader.Bool(),
+            },
             FrameKind.HeartbeatResponse => new HeartbeatResponse(from, to, term, reader.Number(), reader.Number(), reader.Number())
             {
                 Capacity = new Capacity(reader.Bool(), reader.Bool()),
@@ -179,7 +182,6 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
 
         ClusterStatusResponse response = new(envelope.From, envelope.To, envelope.Term, record.RequestId, View: null)
         {
-            AcceptsTraces = record.AcceptsTraces,
             MaxRulesVersion = (RulesVersion)record.MaxRulesVersion,
             MemoryQuotaBytes = record.MemoryQuotaBytes,
             DiskQuotaBytes = record.DiskQuotaBytes,

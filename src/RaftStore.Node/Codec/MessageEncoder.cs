@@ -60,12 +60,13 @@ internal static class MessageEncoder
 
     private static PeerFrame Encode(FrameEnvelope envelope, Heartbeat heartbeat)
     {
-        FrameWriter writer = new(FrameKind.Heartbeat, envelope, 40);
+        FrameWriter writer = new(FrameKind.Heartbeat, envelope, 41);
         writer.Int64(heartbeat.LeaderCommit);
         writer.Int64(heartbeat.ReadRound);
         writer.Int64(heartbeat.EchoedStampMs);
         writer.Int64(heartbeat.QuorumAgeMs);
         writer.Int64(heartbeat.CommitAtEcho);
+        writer.Bool(heartbeat.IsCommitStalled);
         return writer.Finish();
     }
 
@@ -169,7 +170,6 @@ internal static class MessageEncoder
         MemoryQuotaBytes = response.MemoryQuotaBytes,
         DiskQuotaBytes = response.DiskQuotaBytes,
         IsLeader = response.View is not null,
-        AcceptsTraces = response.AcceptsTraces,
         CommitIndex = response.View?.CommitIndex ?? 0,
         Members = [.. (response.View?.Members ?? []).Select(WireRecords.ToRecord)],
     };

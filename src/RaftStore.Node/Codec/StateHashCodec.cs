@@ -3,10 +3,10 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Encodes state hash reports: index (i64), lower and upper half of the hash (u64 each), hash format (u32), response wanted (u8).</summary>
+/// <summary>Encodes state hash reports: index (i64), lower and upper half of the hash (u64 each), response wanted (u8).</summary>
 internal static class StateHashCodec
 {
-    private const int MessageBytes = 29;
+    private const int MessageBytes = 25;
 
     public static PeerFrame Encode(FrameEnvelope envelope, StateHashReport report)
     {
@@ -15,7 +15,6 @@ internal static class StateHashCodec
         writer.Int64(report.State.Index);
         writer.UInt64((ulong)(hash & ulong.MaxValue));
         writer.UInt64((ulong)(hash >> 64));
-        writer.UInt32(report.HashFormat);
         writer.Bool(report.WantsResponse);
         return writer.Finish();
     }
@@ -26,7 +25,6 @@ internal static class StateHashCodec
         long index = reader.Number(1);
         ulong lower = reader.UInt64();
         ulong upper = reader.UInt64();
-        uint format = reader.UInt32();
         bool wantsResponse = reader.Bool();
         if (reader.IsBroken)
         {
@@ -34,6 +32,6 @@ internal static class StateHashCodec
         }
 
         string hash = new UInt128(upper, lower).ToString("x32", CultureInfo.InvariantCulture);
-        return new StateHashReport(envelope.From, envelope.To, envelope.Term, new StateHash(index, hash), format, wantsResponse);
+        return new StateHashReport(envelope.From, envelope.To, envelope.Term, new StateHash(index, hash), wantsResponse);
     }
 }

@@ -75,8 +75,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
 
     private void Handle(StateHashReport report)
     {
-        bool isComparable = report.HashFormat == StateHash.Format && context.Core.Configuration.IsMember(report.From);
-        if (ComparableStore is not { } store || !isComparable)
+        if (ComparableStore is not { } store || !context.Core.Configuration.IsMember(report.From))
         {
             return;
         }
@@ -156,7 +155,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     }
 
     private void Send(NodeId to, StateHash state, bool wantsResponse)
-        => context.Outbox.Send(new StateHashReport(context.Self, to, context.Core.Term, state, StateHash.Format, wantsResponse));
+        => context.Outbox.Send(new StateHashReport(context.Self, to, context.Core.Term, state, wantsResponse));
 
     /// <summary>If a member's hash differs, requests every member's hash at that index, to find out which state is corrupt.</summary>
     private void CheckForDispute(long index, HashVotes votes)

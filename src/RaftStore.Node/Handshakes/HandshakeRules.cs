@@ -24,12 +24,12 @@ public sealed record PeerIdentity(ClusterId Cluster, NodeId Id, string Name, str
 /// <summary>Decides whether to accept a handshake. It does no I/O.</summary>
 public static class HandshakeRules
 {
-    /// <summary>The versions of the peer protocol that this program supports. Each release also supports the previous protocol version, so that a cluster can
-    /// be upgraded node by node.</summary>
-    public const uint MinVersion = 1;
+    /// <summary>The versions of the peer protocol that this program supports. They are its rules versions, so two builds connect exactly if they can apply
+    /// the same log.</summary>
+    public const uint MinVersion = (uint)RulesVersion.Oldest;
 
     /// <inheritdoc cref="MinVersion"/>
-    public const uint MaxVersion = 1;
+    public const uint MaxVersion = (uint)RulesVersion.Latest;
 
     /// <summary>The longest node name, in characters.</summary>
     public const int MaxNameLength = 64;
@@ -149,8 +149,12 @@ public static class HandshakeRules
     }
 
     /// <summary>Describes a refusal from a peer.</summary>
-    public static HandshakeException ToException(HandshakeResponse refusal) =>
-        new($"refused ({refusal.Refusal}): {(refusal.Reason.Length <= MaxReasonLength ? refusal.Reason : "")}", refusal.Refusal);
+    public static HandshakeException ToException(HandshakeResponse refusal)
+    {
+        string reason = refusal.Reason.Length <= MaxReasonLength ? refusal.Reason : "";
+        string advice = refusal.Refusal == HandshakeRefusal.Version ? ". Install the same version of RaftStore on both nodes" : "";
+        return new HandshakeException($"refused ({refusal.Refusal}): {reason}{advice}", refusal.Refusal);
+    }
 
     /// <summary>Maps the channel of a member's handshake request to the transport's channel.</summary>
     public static PeerChannel ToChannel(HandshakeChannel channel) => channel switch

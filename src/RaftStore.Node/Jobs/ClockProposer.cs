@@ -1,11 +1,11 @@
 using RaftStore.Node.Loop;
-using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
 
 /// <summary>Tells the state machine the leader's time of day, before the first write of a term and whenever the clock steps. Event loop only.</summary>
-/// <remarks>The command goes straight to the Raft core, and this component runs before the write path, so no write can overtake it.</remarks>
-internal sealed class ClockProposer(LoopContext context, LogState log, Applier applier) : LoopComponent
+/// <remarks>The command goes straight to the Raft core, and this component runs after <see cref="InitialRulesProposer"/> and before the write
+/// path. So the command follows the log's rules, and no write can overtake it.</remarks>
+internal sealed class ClockProposer(LoopContext context, LogState log) : LoopComponent
 {
     /// <summary>A smaller step of the clock, or drift, is not worth a log entry.</summary>
     private const long MaxErrorMs = 100;
@@ -17,7 +17,6 @@ internal sealed class ClockProposer(LoopContext context, LogState log, Applier a
 
     public override void Submit()
     {
-        context.HoldsWrites = false;
         bool isNewLeader = context.IsLeader && _proposed.Term != context.Core.Term;
         if (!isNewLeader)
         {
@@ -32,12 +31,6 @@ internal sealed class ClockProposer(LoopContext context, LogState log, Applier a
         }
 
         context.Core.ProposalTimeMs = context.NowMs;
-        if (context.Rules < RulesVersion.V7)
-        {
-            // An entry that is not applied yet may raise the rules. Writes after it would get no time, or that of the previous leader's clock.
-            context.HoldsWrites = context.Rules == RulesVersion.None || applier.Last.Term < context.Core.Term;
-            return;
-        }
 
         // If the thread stalls between reading the two clocks, the offset is too low. A second reading tells that from a step.
         long offsetMs = readOffsetMs();

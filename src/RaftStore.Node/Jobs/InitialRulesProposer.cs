@@ -12,8 +12,7 @@ internal sealed class InitialRulesProposer(LoopContext context) : LoopComponent
         // A command in the log already names the rules, perhaps those of an older build. Raising them would finalize an upgrade that nobody asked for.
         if (context.Rules == RulesVersion.None && context.IsLeader && !context.Core.HasUnappliedCommand)
         {
-            RulesVersion rules = context.Options.MaxRulesVersion < RulesVersion.Latest ? context.Options.MaxRulesVersion : RulesVersion.Latest;
-            context.Core.Propose([new UpgradeRulesCommand(rules).Encode()]);
+            context.Core.Propose([new UpgradeRulesCommand(context.Options.MaxRulesVersion).Encode()]);
         }
     }
 }

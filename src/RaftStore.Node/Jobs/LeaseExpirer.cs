@@ -105,6 +105,6 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
 
         // Without a cutoff, the entry also ends the leases that wait for their TTL behind one that is due.
         return cutoffMs >= store.ExpiryMs(context.Core.Term)
-            && proposer.TryPropose(new ExpireLeasesCommand(context.Core.Term, work, context.Rules >= RulesVersion.V6 ? cutoffMs : long.MaxValue));
+            && proposer.TryPropose(new ExpireLeasesCommand(context.Core.Term, work, cutoffMs));
     }
 }

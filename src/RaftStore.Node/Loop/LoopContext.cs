@@ -53,9 +53,6 @@ internal sealed class LoopContext
     /// <summary>The rules version of the applied state. A rules version takes effect only if every member supports it.</summary>
     public RulesVersion Rules { get; set; }
 
-    /// <summary>True while this leader must not propose writes, because it does not know yet whether they need its time of day.</summary>
-    public bool HoldsWrites { get; set; }
-
     /// <summary>True while the process is low on memory. A leader that is low on memory refuses commands that need more memory.</summary>
     public bool IsLowOnMemory { get; set; }
 

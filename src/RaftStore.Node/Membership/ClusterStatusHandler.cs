@@ -42,7 +42,6 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
     private void Handle(ClusterStatusRequest request)
         => context.Outbox.Send(new ClusterStatusResponse(context.Self, request.From, context.Core.Term, request.Id, context.IsLeader ? LocalView() : null)
         {
-            AcceptsTraces = context.IsTracing,
             MaxRulesVersion = context.Options.MaxRulesVersion,
             MemoryQuotaBytes = context.Options.MemoryQuotaBytes,
             DiskQuotaBytes = context.DiskQuotaBytes,

@@ -171,10 +171,6 @@ public sealed record AdminResponseRecord
     /// <summary>The progress of the repair, if the request was for a repair.</summary>
     [ProtoMember(4)]
     public RepairStatusRecord? Repair { get; init; }
-
-    /// <summary>True if the result is <see cref="AdminResult.TooSmall"/>.</summary>
-    [ProtoMember(5)]
-    public bool IsTooSmall { get; init; }
 }
 
 /// <summary>The progress of a repair.</summary>

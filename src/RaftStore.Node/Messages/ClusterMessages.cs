@@ -6,9 +6,6 @@ internal sealed record ClusterStatusRequest(NodeId From, NodeId To, long Term, u
 /// <summary>The response to a cluster status request. The view is null if the responder is not the leader.</summary>
 internal sealed record ClusterStatusResponse(NodeId From, NodeId To, long Term, ulong Id, ClusterView? View) : PeerRpcResponse(From, To, Term, Id)
 {
-    /// <summary>True if the sender has tracing on, and can decode <see cref="ForwardRequest.Traces"/>.</summary>
-    public bool AcceptsTraces { get; init; }
-
     /// <summary>The newest rules version that the sender supports. Every member reports its rules version, whether or
     /// not it is the leader.</summary>
     public RulesVersion MaxRulesVersion { get; init; }

@@ -46,10 +46,6 @@ public sealed record ClusterStatusResponseRecord
     /// <summary>The largest state for which the sender's disk has ample space, in bytes; 0 if the sender reports none.</summary>
     [ProtoMember(7)]
     public long DiskQuotaBytes { get; init; }
-
-    /// <summary>True if the sender has tracing on, and can decode trace contexts in forwarded writes.</summary>
-    [ProtoMember(15)]
-    public bool AcceptsTraces { get; init; }
 }
 
 /// <summary>A member's state as the leader knows it; -1 means unknown.</summary>

@@ -54,7 +54,7 @@ public sealed record HandshakeRequest
     [ProtoMember(20)]
     public bool IsReadReplica { get; init; }
 
-    /// <summary>The sender's <see cref="HandshakeResponse.Incarnation"/>; 0 if the sender is an earlier build, or not a member yet.</summary>
+    /// <summary>The sender's <see cref="HandshakeResponse.Incarnation"/>; 0 if the sender is not a member yet.</summary>
     [ProtoMember(21, DataFormat = DataFormat.FixedSize)]
     public ulong Incarnation { get; init; }
 

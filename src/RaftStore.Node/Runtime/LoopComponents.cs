@@ -36,7 +36,7 @@ internal sealed class LoopComponents
         context.Core.MeasuresRoundTrips = true;
         LeaderlessTimer leaderless = new(context);
         _rpc = new PeerRpc(context, start.Microseconds);
-        _writes = new WritePath(context, _log, leaderless, _rpc, writePool, start.Microseconds);
+        _writes = new WritePath(context, _log, leaderless, writePool, start.Microseconds);
         Applier = new Applier(start, context, _writes);
         _reads = new ReadPath(context, leaderless, Applier);
         LogRetention retention = new(context, _log);
@@ -65,7 +65,7 @@ internal sealed class LoopComponents
             router,
             new PlacementPublisher(context, router),
             new InitialRulesProposer(context),
-            new ClockProposer(context, _log, Applier),
+            new ClockProposer(context, _log),
             _writes,
             new AutoCompactor(context, CreateProposer(), Applier),
             new DiskCompactor(context, _rpc, CreateProposer(), Applier),

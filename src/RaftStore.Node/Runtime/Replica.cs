@@ -171,7 +171,7 @@ public sealed class Replica
         return _inputs.TryAdd(input) ? new(input.Completion.Task) : default;
     }
 
-    /// <summary>Asks the leader about leases that are renewed in its memory (ADR 42). Needs <see cref="RulesVersion.V8"/>.</summary>
+    /// <summary>Asks the leader about leases that are renewed in its memory (ADR 42).</summary>
     /// <param name="leases">The ids, from 1 to <see cref="RenewLeasesCommand.MaxCount"/> of them.</param>
     /// <param name="renews">True to renew them. This does not prove that the leader still leads: the caller must also confirm a read.</param>
     /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>

@@ -17,8 +17,8 @@ internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rat
         {
             using KvReader reader = job.Reader;
 
-            // The SHA-256 can take a third of the CPU time, and nodes do not check it (ADR 45). Builds with older rules still do.
-            using SnapshotFileWriter writer = store.Create(job.Metadata, hasSha256: reader.View.Rules < RulesVersion.V8);
+            // The SHA-256 can take a third of the CPU time, and nodes do not check it (ADR 45).
+            using SnapshotFileWriter writer = store.Create(job.Metadata, hasSha256: false);
             reader.WriteCompressedSnapshot(writer, new WriteThrottle(rate, WaitUntil, job.Space, nowMs).Progress);
 
             // Syncing the file may be slow, so first dispose of the reader, which keeps old key versions in memory.

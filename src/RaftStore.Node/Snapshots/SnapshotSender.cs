@@ -43,7 +43,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     private bool _isLost;
     private bool _isChecking;
 
-    /// <summary>Chunks in flight. Half a MiB fills a link of 4 Gbit/s with a round trip of 1 ms. Earlier releases queue no more than eight chunks.</summary>
+    /// <summary>Chunks in flight. Half a MiB fills a link of 4 Gbit/s with a round trip of 1 ms.</summary>
     public int WindowChunks { get; init; } = 8;
 
     public NodeId Peer { get; } = peer;

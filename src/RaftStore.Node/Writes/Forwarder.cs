@@ -10,8 +10,7 @@ namespace RaftStore.Node.Writes;
 /// <summary>Forwards writes to the leader, many per frame, and tracks them until the leader's response or this node's log tells their outcome. A write is sent
 /// again only if it was certainly not applied. Event loop only.</summary>
 /// <remarks>The caller gets its result once this node has applied the write too, so that a stale read on this node sees the write.</remarks>
-internal sealed class Forwarder(
-    LoopContext context, LeaderlessTimer leaderless, WaiterList<WriteWaiter> waiting, WriteTracer tracer, CompleteWriteCallback finish)
+internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless, WaiterList<WriteWaiter> waiting, CompleteWriteCallback finish)
 {
     /// <summary>How many heartbeat intervals to wait for responses from a former leader. A former leader that is in contact with the new leader responds within
     /// one or two heartbeat intervals.</summary>
@@ -251,7 +250,7 @@ internal sealed class Forwarder(
             }
 
             write.Trace?.Enter(RequestTrace.Forward);
-            if (write.Trace?.Stage is { Recorded: true } span && tracer.LeaderAcceptsTraces)
+            if (write.Trace?.Stage is { Recorded: true } span)
             {
                 _traces.Add((_frame.Count, span.Context));
             }

@@ -26,15 +26,15 @@ internal sealed class WritePath : LoopComponent
     private EntryOrigin[] _origins = new EntryOrigin[64];
     private long _appliedTerm;
 
-    public WritePath(LoopContext context, LogState log, LeaderlessTimer leaderless, PeerRpc rpc, WaiterPool<WriteWaiter> pool, Func<long> microseconds)
+    public WritePath(LoopContext context, LogState log, LeaderlessTimer leaderless, WaiterPool<WriteWaiter> pool, Func<long> microseconds)
     {
         _context = context;
         _admission = new WriteAdmission(context, log);
         _leaderless = leaderless;
         _responder = new ForwardResponder(context);
         _forwardHandler = new ForwardHandler(context, pool, _responder, AddForwarded);
-        _tracer = new WriteTracer(context, rpc);
-        _forwarder = new Forwarder(context, leaderless, _waiting, _tracer, Finish);
+        _tracer = new WriteTracer(context);
+        _forwarder = new Forwarder(context, leaderless, _waiting, Finish);
         _commitTimer = context.Options.Observer is { } observer ? new CommitTimer(context.Core, observer, microseconds) : null;
         _proposed = new ProposedWrites(context, Retry, Finish);
     }
@@ -54,7 +54,6 @@ internal sealed class WritePath : LoopComponent
         inputs.Add<ForwardStatusRequest>(_forwardHandler.Handle);
         inputs.Add<ForwardResponse>(_forwarder.Handle);
         inputs.Add<PeerConnectionChange>(_forwarder.Handle);
-        inputs.Add<PeerConnectionChange>(_tracer.Handle);
     }
 
     private void Handle(WriteWaiter write)
@@ -139,7 +138,6 @@ internal sealed class WritePath : LoopComponent
     public override void Tick()
     {
         _forwarder.Tick();
-        _tracer.Tick();
         foreach (WriteWaiter write in _leaderless.ToRefuse(_waiting))
         {
             Refuse(write, RefusalReason.NoLeader);
@@ -194,11 +192,6 @@ internal sealed class WritePath : LoopComponent
 
     private void Propose()
     {
-        if (_context.HoldsWrites)
-        {
-            return;
-        }
-
         Gather();
         if (_candidates.Count == 0)
         {

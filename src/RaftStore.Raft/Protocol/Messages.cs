@@ -60,12 +60,8 @@ public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCom
     public static Heartbeat OfCommit(NodeId from, NodeId to, long term, long commitIndex)
         => new(from, to, term, LeaderCommit: 0, ReadRound: 0, EchoedStampMs: -1, QuorumAgeMs: 0, commitIndex);
 
-    /// <summary>A heartbeat that announces that the leader's commit index is stalled. The mark is in a field that earlier builds ignore in such a
-    /// heartbeat.</summary>
-    public static Heartbeat OfStall(NodeId from, NodeId to, long term, long commitIndex) => OfCommit(from, to, term, commitIndex) with { QuorumAgeMs = 1 };
-
-    /// <summary>True for a heartbeat made by <see cref="OfStall"/>.</summary>
-    public bool AnnouncesStall => ReadRound == 0 && QuorumAgeMs == 1;
+    /// <summary>True if the leader's commit index is stalled at <see cref="CommitAtEcho"/>.</summary>
+    public bool IsCommitStalled { get; init; }
 }
 
 /// <summary>The response to <see cref="Heartbeat"/>.</summary>

@@ -198,7 +198,7 @@ internal sealed class Replicator
     {
         foreach (Progress follower in IsCommitStalled ? Followers : [])
         {
-            _state.Output.Send(Heartbeat.OfStall(_state.Id, follower.Id, _state.Term, _state.CommitIndex));
+            _state.Output.Send(Heartbeat.OfCommit(_state.Id, follower.Id, _state.Term, _state.CommitIndex) with { IsCommitStalled = true });
         }
     }
 

@@ -282,7 +282,7 @@ internal sealed class Follower(CoreState state) : Role(state)
         LearnCommit(heartbeat.CommitAtEcho);
         if (heartbeat.ReadRound == 0)
         {
-            _stalledCommit = heartbeat.AnnouncesStall ? heartbeat.CommitAtEcho : _stalledCommit;
+            _stalledCommit = heartbeat.IsCommitStalled ? heartbeat.CommitAtEcho : _stalledCommit;
             return;
         }
 

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Options;
 namespace RaftStore.Services.Auth;
 
 /// <summary>Hashes passwords with bcrypt, as etcd does, so that they survive a move to etcd. bcrypt reads only 72 bytes including a final zero, so longer
-/// passwords and those with a zero byte get PBKDF2. Earlier versions used PBKDF2 for all.</summary>
+/// passwords and those with a zero byte get PBKDF2.</summary>
 internal sealed class PortablePasswordHasher : IPasswordHasher<string>
 {
     /// <summary>etcd's default.</summary>

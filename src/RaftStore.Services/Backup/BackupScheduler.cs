@@ -75,8 +75,6 @@ internal sealed class BackupScheduler
         {
             _archive = target is not null ? new BackupArchive(target, settings.BackupTarget!, settings.BackupKeyFile)
                 : new BackupArchive(settings.BackupTarget!, settings.BackupS3Endpoint, settings.BackupKeyFile, _aborted.Token);
-            _archive.Keys?.RequireEncryptionKey();
-            _archive.Keys?.Warn = warning => BackupLog.WeakKey(_log, warning);
         }
         catch (BackupException invalid)
         {

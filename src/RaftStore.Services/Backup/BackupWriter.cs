@@ -34,9 +34,6 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     private volatile BackupManifest? _manifest;
     private volatile bool _isPublished = true;
 
-    // True while only builds without manifests have written to the target. Its listing then stands in for the manifest.
-    private bool _lacksManifest;
-
     // The manifest that this node wrote last.
     private BackupManifest? _written;
 
@@ -115,7 +112,7 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
     public void Refresh(ArchiveFile? found = null)
     {
         NoteProgress();
-        BackupManifest known = _lacksManifest ? new BackupManifest(host.Cluster) : Manifest.WithLost(found is null ? [] : [found]);
+        BackupManifest known = Manifest.WithLost(found is null ? [] : [found]);
         BackupCatalog catalog = archive.ListNewest(known);
         BackupManifest manifest = catalog.Manifest?.Merge(known) ?? known;
 
@@ -124,12 +121,11 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
         manifest = (manifest with { Backups = manifest.Backups.Except(pruned), Lost = manifest.Lost.Except(pruned) }).WithLost(catalog.Missing);
 
         // A file counts only once the manifest names it, because nothing else would reveal its loss. Without a manifest, start from the listed backups.
-        bool lacksManifest = manifest.LastRevision == 0 && !catalog.IsManifestLost;
         manifest = manifest.LastRevision > 0 ? manifest : manifest.WithListed(catalog.Backups);
         catalog = catalog.Without(manifest.Lost.Union(manifest.Repaired));
         ArchiveFile[] backups = [.. catalog.Backups.Where(manifest.Keeps)];
         long reached = (catalog with { Backups = backups }).Ranges() is [.., var range] ? range.LastRevision : 0;
-        long archived = lacksManifest ? reached : Math.Min(reached, manifest.LastRevision);
+        long archived = Math.Min(reached, manifest.LastRevision);
         if (reached > Replica.View?.Revision && thread.Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None && reached > Replica.View?.Revision)
         {
             throw new BackupException(BackupError.Unreadable, string.Create(CultureInfo.InvariantCulture,
@@ -141,7 +137,8 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
             BackupLog.Lost(log, lost.Path, archive.Location);
         }
 
-        (_lacksManifest, _isPublished) = (lacksManifest, catalog.Manifest?.HasSameText(manifest) ?? lacksManifest);
+        // The first backup is written before the first manifest, so its writer gets until the next listing.
+        _isPublished = catalog.Manifest?.HasSameText(manifest) ?? (known.LastRevision == 0 && catalog.Changes.Count == 0);
         _written = _written is not null && catalog.Manifest?.HasSameText(_written) != false ? _written : null;
         (_manifest, _backups, _listed) = (manifest, backups, catalog);
         Volatile.Write(ref _stuckAt, archived == 0 ? 0 : _stuckAt);
@@ -297,7 +294,9 @@ internal sealed class BackupWriter(ReplicaHost host, ServerSettings settings, Ba
         BackupManifest manifest = change(found is null || (_written ?? _listed?.Manifest)?.HasSameText(found) == true ? Manifest : found.Merge(Manifest));
         manifest = manifest with { Members = string.Join(',', Replica.Status.Configuration.Voters.Select(voter => voter.Name)) };
         archive.Publish(manifest);
-        (_manifest, _written, _isPublished, _lacksManifest) = (manifest, manifest, true, false);
+        _manifest = manifest;
+        _written = manifest;
+        _isPublished = true;
     }
 
     /// <summary>Lets long work yield after a number of bytes.</summary>
@@ -380,7 +379,4 @@ internal static partial class BackupLog
 
     [LoggerMessage(2804, LogLevel.Warning, "{Path} in {Target} is missing or damaged. The cluster archives its changes again, or takes a new backup")]
     public static partial void Lost(ILogger logger, string path, string target);
-
-    [LoggerMessage(2810, LogLevel.Warning, "Check --backup-key-file: {Warning}")]
-    public static partial void WeakKey(ILogger logger, string warning);
 }

@@ -147,11 +147,6 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
     private async ValueTask<(RevertPreview? Preview, Problem? Problem)> ScanAsync(ServiceCallContext call, ReadOnlyMemory<byte> prefix, Moment to)
     {
         using ReadOutcome read = await store.ScanAsync(call, default);
-        if (read.View is { Rules: < RulesVersion.V7 } && read.Problem is null)
-        {
-            return (null, new Problem(ProblemType.NotSupported, "A revert needs rules version 7. Upgrade all members, then run kvctl upgrade finalize."));
-        }
-
         long revision = 0;
         if ((read.Problem ?? Resolve(read, to, out revision)) is { } problem)
         {

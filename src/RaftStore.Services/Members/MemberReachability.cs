@@ -19,6 +19,11 @@ internal sealed class MemberReachability(MemberHost host)
     public async ValueTask<Problem?> CheckNewAsync(NewMember added)
     {
         PeerProbeResult probe = await host.ProbeAsync(added.Peer, TimeoutMs);
+        if (probe.IsOtherVersion)
+        {
+            return new Problem(ProblemType.MemberConflict, $"The node at {added.Peer} {probe.Error}.");
+        }
+
         return probe.Node is not { } found ? NameTaken(added) ?? Unreachable(added, probe.Error)
             : WaitsForThisCluster(found, added) ? NameTaken(added) ?? TooOld(found, host.StartedReplica.View?.Rules)
             : EvaluateNew(found, added.Name, added.Instance, host.Cluster) is { } reason ? NameTaken(added) ?? Refusal(reason, added.Peer)

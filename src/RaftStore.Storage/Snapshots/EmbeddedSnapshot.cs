@@ -3,8 +3,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>A snapshot file inside a file that etcd's client has saved. It holds what etcd's database lacks; earlier versions put the whole state into
-/// it.</summary>
+/// <summary>A snapshot file inside a file that etcd's client has saved. It holds what etcd's database lacks.</summary>
 /// <remarks>The snapshot and the final SHA-256 hash each begin at a multiple of 512 bytes. etcd's client uses the alignment to check that the file is complete.
 /// <code>etcd's database | snapshot | fewer than 512 zeros | i64 snapshot's length | u64 magic "SNAPPAD1" | SHA-256 of all preceding bytes</code></remarks>
 public static class EmbeddedSnapshot
@@ -24,14 +23,6 @@ public static class EmbeddedSnapshot
         BinaryPrimitives.WriteInt64LittleEndian(padding.AsSpan(padding.Length - EndBytes), snapshotBytes);
         BinaryPrimitives.WriteUInt64LittleEndian(padding.AsSpan(padding.Length - sizeof(ulong)), Magic);
         return padding;
-    }
-
-    /// <summary>True if the file was saved by etcd's client and has a wrong SHA-256. The snapshot inside has its own checksums, and may be intact.</summary>
-    /// <exception cref="StorageIoException">The file cannot be read.</exception>
-    public static bool IsWrapperDamaged(IFileSystem files, string path)
-    {
-        using IFile file = files.Open(path, FileOpenMode.Read);
-        return Find(file).End != file.LengthBytes && !HashMatches(file, progress: null);
     }
 
     /// <summary>True if the file has an embedded snapshot.</summary>

@@ -92,9 +92,7 @@ internal sealed class ArchiveOptions
             string text => Moment.TryParse(text, out Moment? moment) && moment.Fix(DateTimeOffset.UtcNow).Time is { } time ? time.UtcDateTime
                 : throw new UsageException($"--s3-version-at '{text}' is not \"now\", an age such as 10m, or a time such as 2026-03-01T14:05:00Z"),
         };
-        BackupArchive archive = new(target, session.Parsed.GetValue(_endpoint), session.Parsed.GetValue(_keyFile), cancellationToken, versionAt);
-        archive.Keys?.Warn = warning => session.Note($"warning: {warning}");
-        return archive;
+        return new BackupArchive(target, session.Parsed.GetValue(_endpoint), session.Parsed.GetValue(_keyFile), cancellationToken, versionAt);
     }
 
     /// <summary>Opens the target and lists its files. Turns a failure into a message and an exit code.</summary>

@@ -175,7 +175,7 @@ internal sealed class BackupCommand
             return false;
         }
 
-        return harmless.Length == lost.Length && !intact.IsManifestLost;
+        return harmless.Length == lost.Length && intact.Manifest is not null;
     }
 
     private static void NoteMissing(Session session, BackupCatalog catalog)
@@ -187,8 +187,7 @@ internal sealed class BackupCommand
 
         if (catalog.Manifest is null)
         {
-            session.Note($"{catalog.Cluster}/manifest is {(catalog.IsManifestLost ? "missing or damaged" : "absent, as with earlier builds")}, "
-                + "so the newest files may be missing unnoticed");
+            session.Note($"{catalog.Cluster}/manifest is missing or damaged, so the newest files may be missing unnoticed");
         }
     }
 

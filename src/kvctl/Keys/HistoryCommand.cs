@@ -140,7 +140,7 @@ internal static class HistoryCommand
         }
     }
 
-    /// <summary>The time and the author of a deletion; null if it has just been compacted, or if the node is too old to have a log.</summary>
+    /// <summary>The time and the author of a deletion; null if it has just been compacted.</summary>
     private static async Task<ChangeInfo?> FindDeletionAsync(Session session, ReadOnlyMemory<byte> key, long revision, CancellationToken cancellationToken)
     {
         try
@@ -148,7 +148,7 @@ internal static class HistoryCommand
             LogOptions options = new() { Since = Moment.FromRevision(revision - 1), Until = Moment.FromRevision(revision), Consistency = session.Consistency };
             return (await session.Client.History.LogAsync(KeyRange.Only(key), options, cancellationToken).FirstOrDefaultAsync(cancellationToken))?.Info;
         }
-        catch (RaftStoreException e) when (e.Status is 404 or 410)
+        catch (RaftStoreException e) when (e.Status == 410)
         {
             return null;
         }

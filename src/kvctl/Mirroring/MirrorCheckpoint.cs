@@ -26,8 +26,7 @@ internal enum MirrorState
 /// <remarks>Times are Unix milliseconds on the mirror's machine. The timestamps are used only to measure the lag.</remarks>
 internal sealed record MirrorCheckpoint
 {
-    /// <summary>Format 1 has fewer fields, and only shared placeholder leases. Its readers must refuse format 2, because they would promote a copy without
-    /// starting its leases. The format changes when a mirror takes the checkpoint over.</summary>
+    /// <summary>A checkpoint is stored in a key of the destination, so any version of kvctl may find it. Other formats are refused.</summary>
     public const int CurrentFormat = 2;
 
     /// <summary>The checkpoint of a prefix that was never mirrored.</summary>
@@ -89,7 +88,7 @@ internal sealed record MirrorCheckpoint
     {
         try
         {
-            return JsonSerializer.Deserialize(json, MirrorCheckpointJson.Default.MirrorCheckpoint) is { Format: 1 or CurrentFormat, Ttls: not null } read
+            return JsonSerializer.Deserialize(json, MirrorCheckpointJson.Default.MirrorCheckpoint) is { Format: CurrentFormat, Ttls: not null } read
                 ? read : null;
         }
         catch (JsonException)

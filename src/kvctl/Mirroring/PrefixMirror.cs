@@ -220,7 +220,6 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             CheckSource(current, there with { Revision = long.MaxValue }, here);
             current = current with
             {
-                Format = MirrorCheckpoint.CurrentFormat,
                 Owner = options.Owner,
                 Destination = $"{here.ClusterId:x16}",
                 SourceProtections = _sourceProtections,

@@ -24,9 +24,6 @@ internal sealed record RestoreTarget(string Data, string Name, string Peer, long
 /// <summary><c>snapshot inspect</c> and <c>snapshot restore</c>: work on snapshot files, without any node.</summary>
 internal static class SnapshotFiles
 {
-    private const string NoUsersForEtcd = "an earlier version of RaftStore wrote it, so etcd will have no users and be open to everybody. To keep the users, "
-        + "restore RaftStore from it, and save again";
-
     private const string NoProtection = "authentication is off, and a snapshot holds no TLS settings, so the new cluster is open to everybody. If etcd "
         + "required client certificates, start each node with --tls-cert, --tls-key, --tls-client-ca and --tls-client-auth required";
 
@@ -43,13 +40,7 @@ internal static class SnapshotFiles
             }
 
             BackupFile backup = etcd?.Origin ?? Read(files, path, reader => BackupFile.Check(reader, path, progress));
-            if (etcd is null && !skipsHash && EmbeddedSnapshot.IsWrapperDamaged(files, path))
-            {
-                session.Note($"{file}: the part for etcd is damaged, so etcdctl cannot restore this file. kvctl snapshot restore still can");
-                return ExitCode.CheckFailed;
-            }
-
-            IEnumerable<string> losses = etcd is not null ? EtcdAuthBuckets.FindLosses(etcd.Auth) : EmbeddedSnapshot.IsIn(files, path) ? [NoUsersForEtcd] : [];
+            IEnumerable<string> losses = etcd is not null ? EtcdAuthBuckets.FindLosses(etcd.Auth) : [];
             Warn(session, losses.Select(loss => $"if you restore etcd from this file: {loss}"));
             session.Print(session.IsJson ? ToJson(file, backup) : Text(backup) + Verdict(skipsHash));
             return ExitCode.Ok;

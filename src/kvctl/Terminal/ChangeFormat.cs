@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Terminal;
 /// <summary>Describes changes: their kinds, times and authors.</summary>
 internal static class ChangeFormat
 {
-    /// <summary>Stands for the time and the author of a change from before rules version 7.</summary>
+    /// <summary>Stands for the time and the author of a change if they were not recorded.</summary>
     public const string Unknown = "unknown";
 
     /// <summary>Clocks that differ by no more than this count as equal, as on the server.</summary>

@@ -1,6 +1,5 @@
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
@@ -73,23 +72,6 @@ public sealed class ApplyRegressionTests
         Apply(Eve, IdempotentCommand.Encode("order-1", PutCommand.Encode("b"u8, "v"u8)));
 
         Assert.Equal(KvStatus.Done, Apply(Ada, IdempotentCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8))).Status);
-    }
-
-    // Rules version 1 kept every result under account 0, and an upgraded cluster may still have such a result.
-    [Fact]
-    public void IdempotencyKey_RepeatedAcrossTheUpgrade_IsAppliedOnce()
-    {
-        KvState state = new(KvLimits.Default);
-        _store = new KvStore(state);
-        Apply(CommandGenerators.EnableAuth);
-        byte[] put = PutCommand.Encode("a"u8, "v"u8);
-        KvResult first = Apply(Ada, put);
-        state.Results.Add(new IdempotencyRecord(
-            new IdempotencyKey(0, "order-1"), unchecked(Hash128.Of(put) + Ada), _store.Current.AppliedIndex, state.ClusterTimeMs, first));
-
-        KvResult repeated = Apply(Ada, IdempotentCommand.Encode("order-1", put));
-
-        Assert.Equal((KvStatus.Done, first.Revision, first.Revision), (repeated.Status, repeated.Revision, _store.Current.Revision));
     }
 
     [Fact]

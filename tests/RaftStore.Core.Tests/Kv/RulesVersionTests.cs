@@ -1,7 +1,6 @@
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
-using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
 
@@ -24,12 +23,12 @@ public sealed class RulesVersionTests : IDisposable
     }
 
     [Fact]
-    public void Log_BeginsWithAWriteOrOlderRules_IsRefusedWithTheWayToUpgrade()
+    public void Log_BeginsWithAWriteOrOlderRules_IsRefusedWithAdvice()
     {
         UnknownCommandException[] refusals =
             [Assert.Throws<UnknownCommandException>(() => Put()), Assert.Throws<UnknownCommandException>(() => Upgrade(RulesVersion.Oldest - 1))];
 
-        Assert.All(refusals, refusal => Assert.True(refusal.IsTooOld && refusal.Message.Contains("63842dad", StringComparison.Ordinal)));
+        Assert.All(refusals, refusal => Assert.True(refusal.IsTooOld && refusal.Message.Contains("kvctl export", StringComparison.Ordinal)));
         Assert.Equal(0, _store.Current.AppliedIndex);
     }
 
@@ -56,21 +55,10 @@ public sealed class RulesVersionTests : IDisposable
         Assert.Equal((RulesVersion.None, _store.Current.Hash), (loaded.Current.Rules, loaded.Current.Hash));
     }
 
-    // Defect: a cluster of commit 63842dad could take its first automatic backup before it had raised its rules, and that backup was refused.
-    [Fact]
-    public void Snapshot_EmptyWithTheFormerDefaults_LoadsAsANewStore()
-    {
-        using KvStore former = new(new KvState(RulesVersionTable.FormerDefaults) { Rules = RulesVersion.None });
-
-        using KvStore loaded = SnapshotBytes.Load(SnapshotBytes.Write(former.Current));
-
-        Assert.Equal(_store.Current.Hash, loaded.Current.Hash);
-    }
-
-    // Rules version 1 had no record in the snapshot. Here an operator has changed a setting.
+    // The changed setting makes the state differ from the empty one, which needs no rules.
     [Theory]
-    [InlineData(RulesVersion.None, "63842dad")]
-    [InlineData(RulesVersion.Oldest - 1, "63842dad")]
+    [InlineData(RulesVersion.None, "no rules version")]
+    [InlineData(RulesVersion.Oldest - 1, "kvctl export")]
     [InlineData(RulesVersion.Latest + 1, "Use a newer version")]
     public void Snapshot_OfUnsupportedRules_IsRefused(RulesVersion rules, string advice)
     {

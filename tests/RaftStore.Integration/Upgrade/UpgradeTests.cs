@@ -4,11 +4,15 @@ using RaftStore.Kv;
 
 namespace RaftStore.Integration.Upgrade;
 
-/// <summary>This build and an older one, in one cluster. <c>OLD_RAFTSTORE</c> names the older <c>raftstore.dll</c>.</summary>
+/// <summary>This build and its successor, in one cluster. The successor is this checkout with <c>next-version.patch</c>: it has one more rules version, which
+/// refuses puts below <c>retired/</c>. <c>NEXT_RAFTSTORE</c> names its <c>raftstore.dll</c>.</summary>
 public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 {
-    private static readonly string Old = Environment.GetEnvironmentVariable("OLD_RAFTSTORE") ?? "";
-    private static readonly string New = ServerProgram.DllPath;
+    private const long OldRules = (long)RulesVersion.Latest;
+    private const long NewRules = OldRules + 1;
+
+    private static readonly string Old = ServerProgram.DllPath;
+    private static readonly string New = Environment.GetEnvironmentVariable("NEXT_RAFTSTORE") ?? "";
 
     // Frequent snapshots and no retained log make each build load the other's snapshots.
     private readonly TestCluster _cluster = new(3, "--snapshot-log-size", "256KiB", "--log-retention-size", "0");
@@ -21,21 +25,19 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     public async Task RollingUpgrade_BackAndForthUnderCheck_IsLinearizable()
     {
         await StartAsync(Old, Old, Old);
-        long oldRules = await RulesAsync(Nodes[0]);
-        Assert.InRange(oldRules, (int)RulesVersion.Oldest, (int)RulesVersion.Latest);
         using ServerProcess check = ServerProcess.StartProgram([.. Programs.Kvctl, "check", "--duration", "1h", "--rate", "600", "--clients", "16",
             "-o", "json", "--report", Path.Combine(_cluster.Directory, "report.html"), "--endpoints", Endpoints(Nodes)]);
         await WritesContinueAsync();
 
         await RollAsync(New);
         string status = await KvctlAsync(0, Nodes, "status");
-        Assert.Equal(oldRules < (int)RulesVersion.Latest, status.Contains("The upgrade is not finalized", StringComparison.Ordinal));
+        Assert.Contains("The upgrade is not finalized", status, StringComparison.Ordinal);
         await RollAsync(Old);
         await RollAsync(New);
-        Assert.Equal(oldRules, await RulesAsync(await _cluster.LeaderAsync()));
+        Assert.Equal(OldRules, await RulesAsync(await _cluster.LeaderAsync()));
         output.WriteLine(await KvctlAsync(0, [(await _cluster.FollowersAsync())[0]], "upgrade", "finalize"));
         await WritesContinueAsync();
-        Assert.All(await Task.WhenAll(Nodes.Select(RulesAsync)), rules => Assert.Equal((int)RulesVersion.Latest, rules));
+        Assert.All(await Task.WhenAll(Nodes.Select(RulesAsync)), rules => Assert.Equal(NewRules, rules));
 
         check.Signal(Signals.Terminate);
         await check.ExitCodeAsync();
@@ -58,7 +60,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
             await RenewEverywhereAsync(id: 1);
         }
 
-        // The first renewal under the new rules moves the lease to the leader's memory. The next leader inherits it.
+        // The lease is renewed in the leader's memory. It must survive the change of rules, and the next leader inherits it.
         await KvctlAsync(0, Nodes, "upgrade", "finalize");
         await RenewEverywhereAsync(id: 1);
         await RestartAsync(await _cluster.LeaderAsync(), New);
@@ -87,11 +89,8 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
         string status = await KvctlAsync(0, Nodes, "status");
         output.WriteLine(status);
-        if (await TestCluster.StatusNumberAsync(older, "maxRulesVersion") < (int)RulesVersion.Latest)
-        {
-            Assert.Contains("The members run different versions", status, StringComparison.Ordinal);
-            Assert.Contains("n2 supports only version", await KvctlAsync(3, [newer], "upgrade", "finalize"), StringComparison.Ordinal);
-        }
+        Assert.Contains("The members run different versions", status, StringComparison.Ordinal);
+        Assert.Contains("n2 supports only version", await KvctlAsync(3, [newer], "upgrade", "finalize"), StringComparison.Ordinal);
 
         // Each build joins the other through a snapshot.
         await DropOldestLogAsync();
@@ -127,10 +126,31 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
+    public async Task NewRules_AfterFinalizing_ApplyOnlyToLaterEntries()
+    {
+        await StartAsync(Old, Old, Old);
+        await _cluster.PutAsync(Nodes[0], "retired/old-build", "value");
+        foreach (TestNode node in Nodes)
+        {
+            await RestartAsync(node, New);
+        }
+
+        await _cluster.PutAsync(Nodes[0], "retired/new-build", "value");
+        await KvctlAsync(0, Nodes, "upgrade", "finalize");
+        (int status, string body) = await Nodes[0].Http.SendJsonAsync(HttpMethod.Put, "/v1/kv/retired/new-rules", "value");
+        Assert.True(status == 403, body);
+
+        // The node has no snapshot, so it replays both puts with the build whose newest rules refuse them.
+        await RestartAsync(Nodes[2], New);
+        Assert.Equal("value", (await _cluster.GetAsync(Nodes[2], "retired/old-build")).Value);
+        Assert.Equal("value", (await _cluster.GetAsync(Nodes[2], "retired/new-build")).Value);
+        await StatesAgreeAsync();
+    }
+
+    [Fact]
     public async Task OlderBuild_AfterFinalizing_IsRefusedAndHarmsNothing()
     {
         await StartAsync(Old, Old, Old);
-        Assert.SkipWhen(await TestCluster.StatusNumberAsync(Nodes[0], "maxRulesVersion") == (int)RulesVersion.Latest, "Both builds have the same rules.");
         await _cluster.PutAsync(Nodes[0], "kept", "value");
         foreach (TestNode node in Nodes)
         {
@@ -139,13 +159,10 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
         await KvctlAsync(0, Nodes, "upgrade", "finalize");
         await _cluster.PutAsync(Nodes[2], "after", "value");
-        JsonElement log = (await Nodes[1].Http.JsonAsync("/v1/changes"))!.Value.GetProperty("revisions");
-        Assert.Equal([("anonymous", true), ("unknown", false)],
-            log.EnumerateArray().Select(one => (one.GetProperty("author").GetString(), one.TryGetProperty("time", out _))));
         Assert.Equal(0, await Nodes[2].StopAsync());
         Nodes[2].DllPath = Old;
         Nodes[2].Start();
-        Assert.Matches("newer version|too old|this version does not know", await RefusalAsync(Nodes[2]));
+        Assert.Matches("Use a newer version|This build is too old", await RefusalAsync(Nodes[2]));
 
         using TestNode joining = new(_cluster, "n4") { Joins = Nodes[0].ClientAddress, DllPath = Old };
         joining.Start();
@@ -171,7 +188,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         return printed;
     }
 
-    /// <summary>Sends many kinds of request. Add those that a new rules version changes. Any response will do, as long as no node stops.</summary>
+    /// <summary>Sends many kinds of request, and one that the new rules would refuse. Any response will do, as long as no node stops.</summary>
     private async Task SendVariousAsync(TestNode node)
     {
         string longKey = new('k', 5000);
@@ -202,6 +219,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
             (HttpMethod.Post, "/v1/auth/tokens", """{"name":"machine","ttl":"1h"}"""),
         ];
         await _cluster.PutAsync(node, "t/1", "v");
+        await _cluster.PutAsync(node, "retired/1", "v");
         (int Status, string Body)[] responses = await Task.WhenAll(requests.Select(one => node.Http.SendJsonAsync(one.Method, one.Path, one.Body)));
         output.WriteLine($"Through {node.Name}: {string.Join(' ', responses.Select(response => response.Status))}");
 
@@ -240,7 +258,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
     private async Task StartAsync(params string[] builds)
     {
-        Assert.SkipUnless(File.Exists(Old), "OLD_RAFTSTORE names no older build. scripts/integration.sh Upgrade makes one.");
+        Assert.SkipUnless(File.Exists(New), "NEXT_RAFTSTORE names no build of the next version. scripts/integration.sh Upgrade makes one.");
         foreach ((TestNode node, string build) in Nodes.Zip(builds))
         {
             node.DllPath = build;
@@ -248,9 +266,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         }
 
         await AllReadyAsync();
-
-        // Commit 63842dad raises a new cluster to its rules only after the first election.
-        await HoldsAsync("the cluster has supported rules", async () => await RulesAsync(Nodes[^1]) >= (int)RulesVersion.Oldest);
+        await HoldsAsync("the log has named its rules", async () => await RulesAsync(Nodes[^1]) == OldRules);
     }
 
     /// <summary>Restarts every node with a build. While the versions are mixed, each of them leads. The last node is restarted as the leader.</summary>
@@ -329,7 +345,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         int code = await node.Process.ExitCodeAsync();
         string line = node.Process.Output.TrimEnd().Split('\n')[^1];
         output.WriteLine($"The older build exits with {code}: {line}");
-        Assert.NotEqual(0, code);
+        Assert.Equal(3, code);
         return line;
     }
 }

@@ -245,14 +245,14 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         => Assert.Contains(error, (await Assert.ThrowsAsync<SettingsException>(() => StartAsync((flag, value)))).Message, StringComparison.Ordinal);
 
     [Fact]
-    public async Task Start_KeyFileThatCanOnlyDecrypt_IsRefused()
+    public async Task Start_KeyFileWithALineThatIsNoKey_IsRefused()
     {
         string key = Path.Combine(_directory.FullName, "key");
         await File.WriteAllTextAsync(key, "# RaftStore backup key, do not delete");
 
         SettingsException failure = await Assert.ThrowsAsync<SettingsException>(() => StartAsync(("backup-key-file", key)));
 
-        Assert.Contains("not a # comment must be a key", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("not a # comment must be one", failure.Message, StringComparison.Ordinal);
     }
 
     private static bool TryBlock(string folder)

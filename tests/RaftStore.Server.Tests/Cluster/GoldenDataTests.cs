@@ -1,35 +1,38 @@
+using System.Buffers;
+using System.Buffers.Binary;
 using System.Formats.Tar;
 using System.IO.Compression;
 using System.Net.Http.Headers;
 using System.Net.Http.Json;
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
+using RaftStore.Backup;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Node.Recovery;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
 using RaftStore.Raft.State;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
+using RaftStore.Storage.Snapshots;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Cluster.Tests;
 
-/// <summary>Data directories and backups that earlier builds wrote, recorded by <c>scripts/golden.sh</c>. Never record one again to make a test pass: a
-/// change of the rules needs a new <see cref="RulesVersion"/>.</summary>
+/// <summary>The data directory, the snapshot and the backup target that <c>scripts/golden.sh</c> recorded for this rules version. If they no longer give the
+/// same state, the change is incompatible: raise <see cref="RulesVersion"/>, and only then record them again.</summary>
 public sealed class GoldenDataTests : IDisposable
 {
-    private const string WayToUpgrade = "run the build of commit 63842dad on it, run kvctl upgrade finalize";
+    private const string Advice = "run the older version and kvctl export";
 
-    private static readonly string Folder = Path.Combine(ServerProgram.RepositoryRoot, "tests", "RaftStore.Server.Tests", "Cluster", "Golden");
+    private static readonly string Archive =
+        Path.Combine(ServerProgram.RepositoryRoot, "tests", "RaftStore.Server.Tests", "Cluster", "Golden", $"rules-{RulesVersion.Latest:D}.tar.gz");
 
     private readonly TestCluster _cluster = new(Launchers.Any, 1);
     private readonly HttpClient _root = new() { DefaultRequestHeaders = { Authorization = new AuthenticationHeaderValue("Basic", "cm9vdDpzZWNyZXQ=") } };
-
-    public static TheoryData<string> Archives => [.. Names];
-
-    private static IEnumerable<string> Names => Directory.GetFiles(Folder, "*.tar.gz").Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal);
 
     private TestNode Node => _cluster.Nodes[0];
 
@@ -40,18 +43,9 @@ public sealed class GoldenDataTests : IDisposable
     }
 
     [Fact]
-    public void Archives_EveryRulesVersion_HasOne()
+    public void Log_Replayed_GivesTheHashesOfItsWriter()
     {
-        IEnumerable<RulesVersion> recorded = Names.Select(name => (RulesVersion)(int)Read(Unpack(name), "status.json")["rulesVersion"]!);
-
-        Assert.Equal(Enum.GetValues<RulesVersion>().Where(rules => rules >= RulesVersion.Oldest).Distinct(), recorded.Distinct().Order());
-    }
-
-    [Theory]
-    [MemberData(nameof(Archives))]
-    public void Log_Replayed_GivesTheHashesOfItsWriter(string name)
-    {
-        string golden = Unpack(name);
+        string golden = Unpack();
         JsonNode recorded = Read(golden, "status.json")["stateHash"]!;
         BackupFile backup = BackupFile.Check(new PosixFileSystem(), Path.Combine(golden, "backup.snap"));
 
@@ -70,65 +64,58 @@ public sealed class GoldenDataTests : IDisposable
         }
     }
 
-    [Theory]
-    [MemberData(nameof(Archives))]
-    public async Task Directory_Started_HasTheSameKeysAndRevisions_AlsoAfterTheUpgrade(string name)
-    {
-        string golden = Unpack(name);
-        for (int start = 0; start < 2; start++)
-        {
-            using IRunningProgram process = Start(Path.Combine(golden, "data"));
-            await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
-            using HttpResponseMessage response = await _root.PostAsJsonAsync(Node.ClientAddress + "/v1/cluster/finalize", new JsonObject());
-            JsonNode finalized = JsonNode.Parse(await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync())!;
-            int before = start == 0 ? (int)Read(golden, "status.json")["rulesVersion"]! : (int)RulesVersion.Latest;
-            Assert.Equal((before, (int)RulesVersion.Latest), ((int)finalized["previousRulesVersion"]!, (int)finalized["rulesVersion"]!));
-
-            JsonNode keys = await GetAsync("/v1/kv?prefix=");
-            Assert.True(JsonNode.DeepEquals(Read(golden, "keys.json"), keys), keys.ToJsonString());
-            process.Terminate();
-            Assert.Equal(0, await process.ExitCodeAsync());
-        }
-    }
-
-    // TooOld/e202373.tar.gz after the steps in docs/upgrades.md. It still holds records in the shapes of the older rules.
     [Fact]
-    public void Backup_UpgradedFromOlderRules_LoadsWithItsWritersHash()
+    public async Task Directory_Started_HasTheSameKeysAndRevisions()
     {
-        string path = Path.Combine(Folder, "upgraded-from-e202373.snap");
+        string golden = Unpack();
+        using IRunningProgram process = Start(Path.Combine(golden, "data"));
+        await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
 
-        var state = BackupFile.Load(new PosixFileSystem(), path).Current;
+        using HttpResponseMessage response = await _root.PostAsJsonAsync(Node.ClientAddress + "/v1/cluster/finalize", new JsonObject());
+        JsonNode finalized = JsonNode.Parse(await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync())!;
+        JsonNode keys = await GetAsync("/v1/kv?prefix=");
 
-        Assert.Equal((BackupFile.Check(new PosixFileSystem(), path).Facts.StateHash, 362L), (state.Hash, state.KeyCount));
+        Assert.Equal(((int)RulesVersion.Latest, (int)RulesVersion.Latest), ((int)finalized["previousRulesVersion"]!, (int)finalized["rulesVersion"]!));
+        Assert.True(JsonNode.DeepEquals(Read(golden, "keys.json"), keys), keys.ToJsonString());
     }
 
-    [Theory]
-    [InlineData("TooOld/e202373.tar.gz", true)]
-    [InlineData("TooOld/e202373.tar.gz", false)]
-    [InlineData("TooOld/rules-4.tar.gz", true)]
-    [InlineData("TooOld/rules-4.tar.gz", false)]
-    public async Task DirectoryAndBackup_OfOlderRules_AreRefusedUntouched(string name, bool hasSnapshot)
-    {
-        string golden = Unpack(name);
-        string snapshots = Path.Combine(golden, "data", "snapshots");
-        Array.ForEach(hasSnapshot ? [] : Directory.GetFiles(snapshots), File.Delete);
-        await File.WriteAllTextAsync(Path.Combine(snapshots, "unfinished.tmp"), "a start would remove this");
-
-        await AssertRefusedUntouchedAsync(Path.Combine(golden, "data"));
-
-        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(
-            () => BackupFile.Check(new PosixFileSystem(), Path.Combine(golden, "backup.snap")));
-        Assert.Contains(WayToUpgrade, refusal.Message, StringComparison.Ordinal);
-    }
-
-    // The log does not say that this write is committed, so the replay does not reach it.
     [Fact]
-    public async Task Log_WriteBeforeItsRules_IsRefusedUntouched()
+    public void BackupTarget_Restored_HasTheKeysOfTheLastSnapshot()
+    {
+        string golden = Unpack();
+        using KvStore expected = BackupFile.Load(new PosixFileSystem(), Path.Combine(golden, "backup.snap"));
+        using BackupArchive archive = new(Path.Combine(golden, "target"), s3Endpoint: null, Path.Combine(golden, "key"), CancellationToken.None);
+        BackupCatalog catalog = archive.List(Assert.Single(archive.ListClusters()));
+
+        using KvStore restored = archive.Restore(catalog, new RestorePoint(), _ => { }).Store;
+
+        Assert.True(Assert.Single(catalog.Backups).Revision < restored.Current.Revision, "the restore needed no archived changes");
+        Assert.Equal((expected.Current.Revision, expected.Current.KeyCount), (restored.Current.Revision, restored.Current.KeyCount));
+    }
+
+    [Fact]
+    public async Task DirectoryAndBackup_OfOlderRules_AreRefusedUntouched()
+    {
+        string data = Path.Combine(Unpack(), "data");
+        string snapshot = RewriteSnapshot(data, RulesVersion.Oldest - 1);
+
+        await AssertRefusedUntouchedAsync(data);
+
+        DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() => BackupFile.Check(new PosixFileSystem(), snapshot));
+        Assert.Contains(Advice, refusal.Message, StringComparison.Ordinal);
+    }
+
+    // The log does not say that its first command is committed, so the replay does not reach it.
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Log_BeginsWithOlderRulesOrAWrite_IsRefusedUntouched(bool namesRules)
     {
         Node.Start();
         await _cluster.PutAsync(Node, "k", "v");
         Assert.Equal(0, await Node.StopAsync());
-        RewriteLog(Node.DataPath, batches => [batches[0], WithCommand(batches[1], PutCommand.Encode("k"u8, "v"u8))]);
+        byte[] first = namesRules ? new UpgradeRulesCommand(RulesVersion.Oldest - 1).Encode().ToArray() : PutCommand.Encode("k"u8, "v"u8);
+        RewriteLog(Node.DataPath, batches => [batches[0], WithCommand(batches[1], first)]);
 
         await AssertRefusedUntouchedAsync(Node.DataPath);
     }
@@ -139,9 +126,9 @@ public sealed class GoldenDataTests : IDisposable
     {
         Node.Start();
 
-        // The put must be the last entry. A new leader appends three of its own: its no-op, the rules and the quota.
+        // The put must be the last entry. A new leader appends four of its own: its no-op, the rules, the clock and the quota.
         await _cluster.AllReadyAsync();
-        await Eventually.HoldsAsync("the quota is set", async () => await TestCluster.StatusNumberAsync(Node, "appliedIndex") >= 3);
+        await Eventually.HoldsAsync("the quota is set", async () => await TestCluster.StatusNumberAsync(Node, "appliedIndex") >= 4);
         await _cluster.PutAsync(Node, "k", "acknowledged");
         Assert.Equal(0, await Node.StopAsync());
         long index = RewriteLog(Node.DataPath, batches => [.. batches.SkipLast(1), WithCommand(batches[^1], PutCommand.Encode("k"u8, "judged otherwise"u8))]);
@@ -183,10 +170,34 @@ public sealed class GoldenDataTests : IDisposable
         return batches[^1].LastIndex;
     }
 
-    private string Unpack(string name)
+    /// <summary>Writes the newest snapshot again, with another version in the header of its state.</summary>
+    /// <returns>The snapshot's path.</returns>
+    private static string RewriteSnapshot(string path, RulesVersion rules)
     {
-        string target = Directory.CreateDirectory(Path.Combine(_cluster.Directory, name)).FullName;
-        using GZipStream archive = new(File.OpenRead(Path.Combine(Folder, name)), CompressionMode.Decompress);
+        PosixFileSystem files = new();
+        using DataDirectory directory = DataDirectory.Open(files, path);
+        SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, directory.Identity!.Cluster);
+        SnapshotFile latest = snapshots.Latest!;
+        using KvStore store = NodeRecovery.LoadSnapshot(snapshots, latest);
+        using KvReader reader = store.OpenReader()!;
+        ArrayBufferWriter<byte> content = new();
+        reader.WriteSnapshot(content);
+        byte[] bytes = content.WrittenSpan.ToArray();
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), (int)rules);
+
+        // A store keeps an existing snapshot of the same entry, so begin with an empty one.
+        Array.ForEach(Directory.GetFiles(directory.SnapshotPath), File.Delete);
+        SnapshotStore emptied = SnapshotStore.Open(files, directory.SnapshotPath, directory.Identity.Cluster);
+        using SnapshotFileWriter writer = emptied.Create(latest.Metadata);
+        writer.Write<byte>(bytes);
+        return emptied.PathOf(writer.Commit());
+    }
+
+    private string Unpack()
+    {
+        Assert.True(File.Exists(Archive), $"{Archive} is missing. After raising the rules version, run scripts/golden.sh.");
+        string target = Directory.CreateDirectory(Path.Combine(_cluster.Directory, "golden")).FullName;
+        using GZipStream archive = new(File.OpenRead(Archive), CompressionMode.Decompress);
         TarFile.ExtractToDirectory(archive, target, overwriteFiles: true);
         return target;
     }
@@ -195,11 +206,12 @@ public sealed class GoldenDataTests : IDisposable
 
     private async Task AssertRefusedUntouchedAsync(string data)
     {
+        await File.WriteAllTextAsync(Path.Combine(data, "snapshots", "unfinished.tmp"), "a start would remove this");
         string[] before = HashFiles(data);
         using IRunningProgram process = Start(data);
 
         Assert.Equal(3, await process.ExitCodeAsync());
-        Assert.Contains(WayToUpgrade, process.Output, StringComparison.Ordinal);
+        Assert.Contains(Advice, process.Output, StringComparison.Ordinal);
         Assert.Equal(before, HashFiles(data));
     }
 

@@ -25,18 +25,17 @@ public sealed class DuplicateGuardTests : IDisposable
     public void Dispose() => _log.Dispose();
 
     [Theory]
-    [InlineData(true, 2, "b:1", "b:1")]
-    [InlineData(false, 2, "b:1", "b:1")] // This node has just started.
-    [InlineData(true, 0, "b:1", "b:1")] // The copy runs an earlier build.
-    [InlineData(true, 2, "a:1", "remote:9")] // The copy has the same flags.
-    public void Admit_WhileTheFirstResponds_RefusesAndNamesBoth(bool knowsFirst, int incarnation, string address, string named)
+    [InlineData(true, "b:1", "b:1")]
+    [InlineData(false, "b:1", "b:1")] // This node has just started.
+    [InlineData(true, "a:1", "remote:9")] // The copy has the same flags.
+    public void Admit_WhileTheFirstResponds_RefusesAndNamesBoth(bool knowsFirst, string address, string named)
     {
         if (knowsFirst)
         {
             Admit(First);
         }
 
-        PeerProcess copy = new((ulong)incarnation, address);
+        PeerProcess copy = new(2, address);
         Assert.Equal(HandshakeRefusal.Duplicate, Admit(copy, knowsFirst ? PeerContact.Outgoing : PeerContact.None));
         Assert.Equal(HandshakeRefusal.Duplicate, Admit(copy, PeerContact.Incoming));
 
@@ -105,13 +104,13 @@ public sealed class DuplicateGuardTests : IDisposable
     }
 
     [Fact]
-    public void Admit_EarlierBuildReachedAtAnAlias_KeepsItsConnections()
+    public void Admit_SameProcessReachedAtAnAlias_KeepsItsConnections()
     {
         foreach (PeerProcess? responder in new PeerProcess?[] { First, null })
         {
             _respond = () => responder;
             Assert.Equal(HandshakeRefusal.None, Admit(First with { Address = "alias:1" }, PeerContact.Incoming));
-            Assert.Equal(HandshakeRefusal.None, Admit(First with { Incarnation = 0 }, PeerContact.Incoming));
+            Assert.Equal(HandshakeRefusal.None, Admit(First, PeerContact.Incoming));
         }
 
         Assert.Equal(0, _disconnects);

@@ -215,7 +215,7 @@ public sealed class PeerTransportTests
             HandshakeRequest hello = ReadRequest(end);
             end.Send(HandshakeFrames.Encode(new HandshakeResponse
             {
-                Version = 1,
+                Version = HandshakeRules.MaxVersion,
                 ClusterId = hello.ClusterId + (misfit == "cluster" ? 1u : 0),
                 NodeId = hello.TargetId,
                 Name = misfit == "name" ? "n3" : hello.TargetName,
@@ -282,7 +282,8 @@ public sealed class PeerTransportTests
     {
         Socket end = listener.AcceptSocket();
         HandshakeRequest hello = ReadRequest(end);
-        end.Send(HandshakeFrames.Encode(new HandshakeResponse { Version = 1, ClusterId = hello.ClusterId, NodeId = hello.TargetId, Name = hello.TargetName }));
+        HandshakeResponse welcome = new() { Version = hello.MaxVersion, ClusterId = hello.ClusterId, NodeId = hello.TargetId, Name = hello.TargetName };
+        end.Send(HandshakeFrames.Encode(welcome));
         return end;
     }
 

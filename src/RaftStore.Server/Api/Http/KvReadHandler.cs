@@ -135,7 +135,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
             headers["RaftStore-Time-In-Doubt"] = "true";
         }
 
-        // Every header slows small gets, and few callers want these. Prefer (RFC 7240) is a list like Accept, and older servers ignore it.
+        // Every header slows small gets, and few callers want these. Prefer (RFC 7240) is a list like Accept.
         if (MediaTypes.Accepts(context.Request.Headers[Parameters.Prefer.Name], "author"))
         {
             Author author = view.AuthorOf(attribution);

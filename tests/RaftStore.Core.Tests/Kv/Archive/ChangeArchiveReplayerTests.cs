@@ -48,20 +48,31 @@ public sealed class ChangeArchiveReplayerTests
         Assert.Equal(new Author(AuthorKind.User, "user3"), restored.AuthorOf(3));
     }
 
-    // A cluster of commit 63842dad could take a backup and archive a list before it had raised its rules.
+    // A new cluster may take its first backup, and archive a list, before its log has named the rules.
     [Fact]
-    public void Replay_FromBeforeTheRulesWereRaised_IsRefusedOnlyIfSomethingWasWrittenThen()
+    public void Replay_FromBeforeTheFirstCommand_TakesTheRulesOfALaterList()
     {
-        using KvStore former = new(new KvState(RulesVersionTable.FormerDefaults) { Rules = RulesVersion.None });
-        using KvReader empty = former.OpenReader()!;
-        byte[] backup = SnapshotBytes.Write(former.Current);
+        using KvStore fresh = KvStore.ForNewLog();
+        using KvReader empty = fresh.OpenReader()!;
+        byte[] backup = SnapshotBytes.Write(fresh.Current);
         Apply(Put("a"));
 
-        Assert.Equal(1, Restore(backup, [Write(empty, 1), Archive(1)]).KeyCount);
+        KvView restored = Restore(backup, [Write(empty, 1), Archive(1)]);
 
-        _store.State.Rules = RulesVersion.Oldest - 1;
-        Apply(Put("b"));
-        Assert.Equal(RulesVersionTable.TooOld, Assert.Throws<FormatException>(() => Restore(backup, [Archive(1)])).Message);
+        Assert.Equal((1, RulesVersion.Latest), (restored.KeyCount, restored.Rules));
+    }
+
+    [Theory]
+    [InlineData(RulesVersion.Oldest - 1, "An older version")]
+    [InlineData(RulesVersion.Latest + 1, "Use a newer version")]
+    public void Read_OfUnsupportedRules_IsRefused(RulesVersion rules, string advice)
+    {
+        _store.State.Rules = rules;
+        Apply(Put("a"));
+
+        FormatException refusal = Assert.Throws<FormatException>(() => Reader(Archive(1)));
+
+        Assert.Contains(advice, refusal.Message, StringComparison.Ordinal);
     }
 
     // Defect: the replay stopped at the first list that was written after the time.
@@ -194,13 +205,11 @@ public sealed class ChangeArchiveReplayerTests
     [Fact]
     public void Replay_ToATimeAmongChangesWithoutATime_NamesThem()
     {
-        _store.State.Rules = RulesVersion.Oldest;
         Apply(Put("a"));
         byte[] backup = SnapshotBytes.Write(_store.Current);
         Array.ForEach(["b", "c"], key => Apply(Put(key)));
         byte[] list = Archive(2, nowMs: 100);
 
-        Assert.Null(Reader(list).Previous);
         Assert.Equal((2, 4), Replay(backup, [list], AtTime(99, list)).Replayer.KeysInDoubt);
         Assert.Equal(4, Restore(backup, [list], lastTimeMs: 100).Revision);
     }
@@ -261,7 +270,7 @@ public sealed class ChangeArchiveReplayerTests
 
         string hex = Convert.ToHexString(Archive(1));
 
-        Assert.StartsWith("52534B5643484753" + "010000000B000000" + "0100000000000000" + "0200000000000000" + "0200000000000000" + "43420F0000000000"
+        Assert.StartsWith("52534B5643484753" + "090000000B000000" + "0100000000000000" + "0200000000000000" + "0200000000000000" + "43420F0000000000"
             + "0100000000000000" + "0100000000000000" + "010000000C000000" + "01000000", hex, StringComparison.Ordinal);
         Assert.EndsWith("EA03000020000000" + "0000000000000000" + "0100000000000000" + "0000000000000000" + "0000000000000000" + "E903000000000000"
             + "0200000000000000" + "43420F0000000000" + "0100000000000000" + "0700000000000000" + "0100000001000000"

@@ -81,18 +81,6 @@ public sealed class LoginTests
         Assert.Equal(2, Logins.Count);
     }
 
-    [Fact]
-    public void Logins_UnderRules5_KeepTheOldLimitOrderAndRecords()
-    {
-        _store.State.Rules = RulesVersion.V5;
-        LoginSession[] old = LogIn(Ada, LoginTable.GuaranteedCount, nowMs: 2);
-
-        LoginSession[] fresh = LogIn(Ada, 2);
-
-        Assert.Equal([old[0], fresh[0]], old.Concat(fresh).Where(login => !Logins.TryFind(login.Hash, out _)));
-        Assert.All(Logins.Records(), record => Assert.Equal(40, record.Length));
-    }
-
     private LoginSession[] LogIn(long account, int count, long nowMs = 1)
     {
         LoginSession[] logins = [.. Enumerable.Range(0, count).Select(_ => new LoginSession(++_tokens, account, 0, nowMs + TtlMs))];

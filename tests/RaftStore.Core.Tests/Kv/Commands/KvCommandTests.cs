@@ -93,8 +93,8 @@ public sealed class KvCommandTests
         Assert.Equal("08010000" + "02000000" + "0000000000000000" + "E803000000000000", Convert.ToHexString(Leases[0]));
         Assert.Equal("09010000" + "02000000" + "0100000000000000" + "0200000000000000", Convert.ToHexString(Leases[1]));
         Assert.Equal("0A010000" + "01000000" + "0100000000000000", Convert.ToHexString(Leases[2]));
-        Assert.Equal("0B010000" + "01000000" + "0100000000000000", Convert.ToHexString(Leases[3]));
-        Assert.Equal("0B010000" + "02000000" + "0100000000000000" + "1000000000000000", Convert.ToHexString(Leases[7]));
+        Assert.Equal("0B010000" + "03000000" + "0100000000000000" + "E803000000000000" + "FFFFFFFFFFFFFF7F", Convert.ToHexString(Leases[3]));
+        Assert.Equal("0B010000" + "03000000" + "0100000000000000" + "1000000000000000" + "FFFFFFFFFFFFFF7F", Convert.ToHexString(Leases[7]));
         Assert.Equal("0B010000" + "03000000" + "0100000000000000" + "E803000000000000" + "0200000000000000", Convert.ToHexString(Leases[8]));
         Assert.Equal("19010000" + "04000000" + "0100000000000000" + "0200000000000000" + "0300000000000000" + "FFFFFFFFFFFFFFFF",
             Convert.ToHexString(Leases[9]));

@@ -55,18 +55,16 @@ public sealed class AttributionTests
         }
     }
 
-    [Theory]
-    [InlineData(RulesVersion.V7, AuthorKind.User, "user3")]
-    [InlineData(RulesVersion.V6, AuthorKind.Unknown, "deleted account 3")]
-    public void Author_AccountDeleted_KeepsItsNameFromRulesVersion7(RulesVersion rules, AuthorKind kind, string name)
+    [Fact]
+    public void Author_AccountDeleted_KeepsItsName()
     {
-        _store.State.Rules = rules;
         Apply(CommandGenerators.EnableAuth);
         Apply(CommandGenerators.RemoveUser(View, "user3"));
 
         Restart();
 
-        Assert.Equal(new Author(kind, name), View.AuthorOf(3));
+        Assert.Equal(new Author(AuthorKind.User, "user3"), View.AuthorOf(3));
+        Assert.Equal(new Author(AuthorKind.Unknown, "deleted account 99"), View.AuthorOf(99));
     }
 
     [Fact]

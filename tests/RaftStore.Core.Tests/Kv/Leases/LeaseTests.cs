@@ -122,12 +122,10 @@ public sealed class LeaseTests
         Assert.Null(View().Find(7));
     }
 
-    [Theory]
-    [InlineData(RulesVersion.V7, 70_000)]
-    [InlineData(RulesVersion.V8, 30_000)]
-    public void Expire_ManyNewLeaders_ExtendALeaseByTenSecondsInAll(RulesVersion rules, long endMs)
+    [Fact]
+    public void Expire_ManyNewLeaders_ExtendALeaseByTenSecondsInAll()
     {
-        KvStore store = new() { State = { Rules = rules } };
+        KvStore store = new();
         store.Apply(1, 0, new GrantLeaseCommand(7, 20_000).Encode().Span);
 
         for (int term = 1; term <= 12; term++)
@@ -137,24 +135,7 @@ public sealed class LeaseTests
 
         store.Publish();
         LeasesView leases = store.Current.Table<LeasesView>();
-        Assert.Equal(endMs, leases.EndOf(leases.Find(7)!));
-    }
-
-    // A node that loads a snapshot has no outdated queue, so it would end the lease earlier than the others.
-    [Fact]
-    public void Expire_FirstBoundedExtension_EndsALeaseThatAnUnboundedOneKept()
-    {
-        KvStore store = new() { State = { Rules = RulesVersion.V7 } };
-        store.Apply(1, 0, new GrantLeaseCommand(7, 5000).Encode().Span);
-        store.Apply(2, 20_000, new ExpireLeasesCommand(1).Encode().Span);
-        store.Apply(3, 20_000, new ExpireLeasesCommand(1).Encode().Span);
-        store.Apply(4, 20_000, new UpgradeRulesCommand(RulesVersion.V8).Encode().Span);
-
-        store.Apply(5, 21_000, new ExpireLeasesCommand(2).Encode().Span);
-        store.Apply(6, 21_000, new ExpireLeasesCommand(2).Encode().Span);
-
-        store.Publish();
-        Assert.Null(store.Current.Table<LeasesView>().Find(7));
+        Assert.Equal(30_000, leases.EndOf(leases.Find(7)!));
     }
 
     [Fact]

@@ -18,7 +18,7 @@ public sealed class CompressedSnapshotTests
     [Fact]
     public void WriteSnapshot_CompressedValue_HasGoldenBytes()
     {
-        string hex = Convert.ToHexString(WriteCompressed(OneValue(RulesVersion.V8)));
+        string hex = Convert.ToHexString(WriteCompressed(OneValue()));
 
         // The length with bit 30, and the ordinal.
         Assert.EndsWith("10000040" + "00000000" + GoldenValue, hex, StringComparison.Ordinal);
@@ -46,22 +46,10 @@ public sealed class CompressedSnapshotTests
         Assert.InRange(compressed.Length, 1, Write(store.Current).Length / 3);
     }
 
-    // A build without these rules must be able to read the snapshot until the upgrade is finalized.
-    [Fact]
-    public void Snapshot_EarlierRules_HasNoCompressedValue()
-    {
-        KvStore store = OneValue(RulesVersion.V7);
-        byte[] plain = Write(store.Current);
-        Assert.Equal(plain, WriteCompressed(store));
-
-        byte[] forged = [.. plain[..^408], .. Convert.FromHexString("10000040" + "00000000" + GoldenValue)];
-        Assert.Contains("compressed", Assert.Throws<FormatException>(() => Load(forged)).Message, StringComparison.Ordinal);
-    }
-
     [Fact]
     public void Load_AnyBitChanged_IsRefusedOrHarmless()
     {
-        KvStore store = OneValue(RulesVersion.V8);
+        KvStore store = OneValue();
         byte[] bytes = WriteCompressed(store);
         int refused = 0;
         for (int bit = 8 * (bytes.Length - 24); bit < 8 * bytes.Length; bit++)
@@ -89,7 +77,7 @@ public sealed class CompressedSnapshotTests
     [InlineData(int.MaxValue)]
     public void Load_ImpossibleOriginalLength_IsRefused(int length)
     {
-        byte[] bytes = WriteCompressed(OneValue(RulesVersion.V8));
+        byte[] bytes = WriteCompressed(OneValue());
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(bytes.Length - (GoldenValue.Length / 2)), length);
 
         Assert.Throws<FormatException>(() => new KvSnapshotLoader(checksOnly: true).Add(bytes));
@@ -98,7 +86,7 @@ public sealed class CompressedSnapshotTests
     [Fact]
     public void Abandon_BeforeOrAfterTheStoreIsTaken_EndsOnlyTheLoader()
     {
-        KvStore store = OneValue(RulesVersion.V8);
+        KvStore store = OneValue();
         (KvSnapshotLoader early, KvSnapshotLoader late) = (new(), new());
         early.Add(WriteCompressed(store));
         late.Add(WriteCompressed(store));
@@ -111,10 +99,9 @@ public sealed class CompressedSnapshotTests
         AssertSame(store.Current, loaded.Current);
     }
 
-    private static KvStore OneValue(RulesVersion rules)
+    private static KvStore OneValue()
     {
         KvStore store = new();
-        store.State.Rules = rules;
         store.Apply(1, 0, PutCommand.Encode("k"u8, Bytes.Of(new string('x', 400))));
         store.Publish();
         return store;

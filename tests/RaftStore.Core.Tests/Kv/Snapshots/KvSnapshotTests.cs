@@ -36,7 +36,7 @@ public sealed class KvSnapshotTests
         + "0C000000" + "04000000" + "0000000000000010" + "0C000000" + "05000000" + "6400000000000000" + "0C000000" + "06000000" + "1900000000000000"
         + "0C000000" + "07000000" + "0100000000000000" + "0C000000" + "08000000" + "0000000000000000";
 
-    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "05000000";
+    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "09000000";
 
     private const int KeysAt = 112 + 16 + (8 * 16) + 16 + 8;
 
@@ -67,12 +67,12 @@ public sealed class KvSnapshotTests
     public void WriteSnapshot_SmallStore_HasGoldenBytes()
     {
         const string Golden =
-            // magic, format
-            "52534B56534E4150" + "03000000" + "02000000" + GoldenRevisions
+            // magic, rules version
+            "52534B56534E4150" + "09000000" + "02000000" + GoldenRevisions
             // dropped revision, events owed
             + "0500000000000000" + "0000000000000000" + GoldenNumbers
             // hash over the tables, state hash
-            + "531B81721B3CCCB3BC5BE2C3E2B4042F" + "B798B04EBDF576475E6A7F0B62D595A5"
+            + "BB57011ECD61715CEEC3B8CA322F0B51" + "37025C6243525E31A1238DA6A2A7525F"
             + GoldenSettings
             + GoldenRules
             + GoldenKeys;
@@ -333,7 +333,6 @@ public sealed class KvSnapshotTests
     {
         // A key with history, a deleted one, a recreated one, and a compacted revision above zero.
         KvStore store = Bytes.Store(new KvLimits { HistoryAgeMs = 100, MinHistoryRevisions = 1 });
-        store.State.Rules = RulesVersion.V5;
         byte[][] log =
         [
             PutCommand.Encode("a"u8, "1"u8), PutCommand.Encode("a"u8, "2"u8), PutCommand.Encode("b"u8, []), DeleteCommand.Encode("b"u8),

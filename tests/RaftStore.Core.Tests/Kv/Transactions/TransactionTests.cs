@@ -44,12 +44,10 @@ public sealed class TransactionTests
 
     // A long operand makes each of the 100 keys count 1,000 times.
     [Theory]
-    [InlineData(RulesVersion.V5, 11, KvStatus.Done)]
-    [InlineData(RulesVersion.V6, 10, KvStatus.Done)]
-    [InlineData(RulesVersion.V6, 11, KvStatus.RangeTooLarge)]
-    public void Comparisons_AboveAMillionKeys_AreRefusedWhenApplied(RulesVersion rules, int comparisons, KvStatus status)
+    [InlineData(10, KvStatus.Done)]
+    [InlineData(11, KvStatus.RangeTooLarge)]
+    public void Comparisons_AboveAMillionKeys_AreRefusedWhenApplied(int comparisons, KvStatus status)
     {
-        _store.State.Rules = rules;
         Enumerable.Range(0, 100).ToList().ForEach(key => Put($"k{key}", "v"));
         KvCompare all = new(default, KeyRange.From(default), KvCompareTarget.Value, KvCompareOperator.Greater, 0, new byte[999 << 10]);
         KvOperations nested = new();

@@ -40,14 +40,14 @@ internal static class FrameSamples
         yield return new AppendEntries(From, To, Term, new EntryId(5, 6), [Batch(6, 6, "a", "bc"), Batch(8, 7, "")], 4);
         yield return new AppendEntriesResponse(From, To, Term, true, 5, 8, EntryId.Zero);
         yield return new AppendEntriesResponse(From, To, Term, false, 9, 0, new EntryId(3, 2));
-        yield return new Heartbeat(From, To, Term, 4, 11, -1, 0, 12);
+        yield return new Heartbeat(From, To, Term, 4, 11, -1, 0, 12) { IsCommitStalled = true };
         yield return new HeartbeatResponse(From, To, Term, 11, 99, 3);
         yield return new ReadIndexRequest(From, To, Term, new ReadId(77));
         yield return new ReadIndexResponse(From, To, Term, new ReadId(77), -1);
         yield return new InstallSnapshotResponse(From, To, Term, new EntryId(5, 6), 4096) { IsChecking = true };
         yield return new ClusterStatusRequest(From, To, Term, 42);
         yield return new ClusterStatusResponse(From, To, Term, 42, View: null);
-        yield return new StateHashReport(From, To, Term, new StateHash(3000, "0102030405060708090a0b0c0d0e0f10"), 2, WantsResponse: true);
+        yield return new StateHashReport(From, To, Term, new StateHash(3000, "0102030405060708090a0b0c0d0e0f10"), WantsResponse: true);
         yield return new RoundTripProbe(From, To, Term, 99);
         yield return new RoundTripResponse(From, To, Term, 99, new VoterHealthReport(true, 40, -1, 2, 10_000));
         yield return new RepairSnapshotRequest(From, To, Term, 3000);

@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Tests.Codec;
 
-/// <summary>The bytes of every frame, fixed for good: a node of the next version must still understand them. Header, envelope and message are on
-/// separate lines, as in <c>WIRE.md</c>.</summary>
+/// <summary>The bytes of every frame. If they change, nodes of two builds misunderstand each other, so that needs a new rules version. Header, envelope and
+/// message are on separate lines, as in <c>WIRE.md</c>.</summary>
 public sealed class GoldenFrameTests
 {
     private static readonly (string Name, string Hex)[] Golden =
@@ -48,9 +48,9 @@ public sealed class GoldenFrameTests
             + "887766554433221102000000010000000700000000000000"
             + "000900000000000000000000000000000003000000000000000200000000000000"),
         ("Heartbeat",
-            "50000000500000003604D78E07010000"
+            "5100000051000000A8A6F8E407010000"
             + "887766554433221102000000010000000700000000000000"
-            + "04000000000000000B00000000000000FFFFFFFFFFFFFFFF00000000000000000C00000000000000"),
+            + "04000000000000000B00000000000000FFFFFFFFFFFFFFFF00000000000000000C0000000000000001"),
         ("HeartbeatResponse",
             "4300000043000000DE6D1EED08010000"
             + "887766554433221102000000010000000700000000000000"
@@ -76,9 +76,9 @@ public sealed class GoldenFrameTests
             + "887766554433221102000000010000000700000000000000"
             + "092A00000000000000"),
         ("StateHash",
-            "450000004500000021C3E77F34010000"
+            "4100000041000000EEB1C1FE34010000"
             + "887766554433221102000000010000000700000000000000"
-            + "B80B000000000000100F0E0D0C0B0A0908070605040302010200000001"),
+            + "B80B000000000000100F0E0D0C0B0A09080706050403020101"),
         ("RoundTripProbe",
             "3000000030000000CA38B15414010000"
             + "887766554433221102000000010000000700000000000000"

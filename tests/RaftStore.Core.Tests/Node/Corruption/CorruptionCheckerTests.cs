@@ -27,7 +27,7 @@ public sealed class CorruptionCheckerTests
         Assert.All(cluster.Nodes, node => Assert.Equal(1000, node.Replica.View!.RecordedHashes[^1].Index));
     }
 
-    // Commit 63842dad has other defaults before the first command. Next to it, healthy nodes quarantined themselves.
+    // Defect: another build may have other defaults before the first command. Next to one, healthy nodes quarantined themselves.
     [Fact]
     public void EmptyState_HashedOtherwiseByAnotherBuild_QuarantinesNobody()
     {
@@ -39,8 +39,8 @@ public sealed class CorruptionCheckerTests
         cluster.RunUntil(() => node.Status.AppliedIndex == 1, "the no-op is applied");
 
         StateHash other = new(1, new string('1', 32));
-        Receive(new StateHashReport(cluster[2].Id, node.Id, Term: 1, other, StateHash.Format, WantsResponse: false));
-        Receive(new StateHashReport(cluster[3].Id, node.Id, Term: 1, other, StateHash.Format, WantsResponse: false));
+        Receive(new StateHashReport(cluster[2].Id, node.Id, Term: 1, other, WantsResponse: false));
+        Receive(new StateHashReport(cluster[3].Id, node.Id, Term: 1, other, WantsResponse: false));
         cluster.Run(5000);
 
         Assert.Null(node.Status.Divergence);

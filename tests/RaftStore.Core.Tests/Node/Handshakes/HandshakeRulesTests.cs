@@ -26,7 +26,7 @@ public sealed class HandshakeRulesTests
         HandshakeResponse response = HandshakeRules.Respond(request, Two, Members);
 
         Assert.Equal(HandshakeRefusal.None, response.Refusal);
-        Assert.Equal(1u, response.Version);
+        Assert.Equal(HandshakeRules.MaxVersion, response.Version);
         Assert.Equal("http://two", response.ClientAddress);
         Assert.Equal(channel, HandshakeRules.ToChannel(request.Channel));
         HandshakeRules.CheckResponse(response, request);

@@ -84,14 +84,6 @@ public sealed class ClockProposerTests
         Assert.Equal((errorMs > 0, false), (second.Replica.View!.IsTimeInDoubt(2), second.Replica.View!.IsTimeInDoubt(3)));
     }
 
-    [Fact]
-    public void Write_BeforeTheUpgradeIsFinalized_HasNoTime()
-    {
-        TestCluster cluster = Start(3, RulesVersion.Oldest);
-
-        Assert.Equal(0, WriteAndReadTime(cluster, cluster.RunUntilLeader()));
-    }
-
     private static long WriteAndReadTime(TestCluster cluster, TestNode node)
     {
         Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(node, "k", "v")).Certainty);
@@ -100,9 +92,8 @@ public sealed class ClockProposerTests
         return attribution.TimeMs;
     }
 
-    private TestCluster Start(int count, RulesVersion rules = RulesVersion.Latest) => new(count, options => options with
+    private TestCluster Start(int count) => new(count, options => options with
     {
-        MaxRulesVersion = rules,
         TimeOfDayOffsetMs = () => OffsetMs + _errorsMs.GetValueOrDefault(options.Raft.Id),
     });
 }

@@ -182,19 +182,6 @@ public sealed class LeaseExpirerTests
         Assert.InRange(_cluster.NowMs - respondedMs, 20_000, 23_000);
     }
 
-    // An older member would stop at an entry with a cutoff.
-    [Fact]
-    public void Lease_RulesNotFinalized_EndsWithoutACutoff()
-    {
-        TestCluster cluster = new(3, options => options with { MaxRulesVersion = RulesVersion.V5 });
-        TestNode leader = cluster.RunUntilLeader();
-        byte[] withCutoff = new ExpireLeasesCommand(leader.Status.Term, CutoffMs: 0).Encode()[..16].ToArray();
-        cluster.Filter = (_, _, _, frame) => frame.AsSpan().IndexOf(withCutoff) < 0;
-        cluster.Await(leader.Replica.WriteAsync(new GrantLeaseCommand(1, 1000).Encode(), cluster.NowMs + 1000));
-
-        cluster.RunUntil(() => Count(leader) == 0, "the lease has ended", limitMs: 1200);
-    }
-
     private static int Count(TestNode node) => node.Replica.View!.Table<LeasesView>().All.Count();
 
     private TestNode? Next(TestNode old) => _cluster.Nodes.Find(node => node != old && node.Status.Role == Raft.RaftRole.Leader);

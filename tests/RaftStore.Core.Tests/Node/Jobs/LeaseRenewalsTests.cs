@@ -120,18 +120,6 @@ public sealed class LeaseRenewalsTests
         Assert.Null(Ask(follower, renews: true));
     }
 
-    // An older member would stop at a checkpoint, and would drop the connection at a request.
-    [Fact]
-    public void Renewal_RulesNotFinalized_StaysInTheLog()
-    {
-        TestCluster cluster = new(1, options => options with { MaxRulesVersion = RulesVersion.V7 });
-        TestNode node = cluster.RunUntilLeader();
-        cluster.Await(node.Replica.WriteAsync(new GrantLeaseCommand(1, 5000).Encode(), cluster.NowMs + 1000));
-        cluster.Await(node.Replica.WriteAsync(new RenewLeasesCommand([1]).Encode(), cluster.NowMs + 1000));
-
-        Assert.False(node.Replica.View!.Table<LeasesView>().Find(1)!.IsRenewedInMemory);
-    }
-
     private LeasesView Leases() => _cluster.Leader.Replica.View!.Table<LeasesView>();
 
     private KvLease? Find(long id) => Leases().Find(id);

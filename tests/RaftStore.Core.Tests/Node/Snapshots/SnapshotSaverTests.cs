@@ -1,5 +1,3 @@
-using System.Security.Cryptography;
-using RaftStore.Kv;
 using RaftStore.Kv.Reads;
 using RaftStore.Node.Snapshots;
 using RaftStore.Node.Tests.Harness;
@@ -46,13 +44,10 @@ public sealed class SnapshotSaverTests
         Assert.InRange(waits, 10, 50);
     }
 
-    // A build from before rules version 8 refuses a snapshot without its SHA-256.
-    [Theory]
-    [InlineData(RulesVersion.V7, true)]
-    [InlineData(RulesVersion.V8, false)]
-    public void Save_ByRules_HasItsSha256OrZerosAndOpensAsABackup(RulesVersion rules, bool hasSha256)
+    [Fact]
+    public void Save_AnyState_HasZerosForItsSha256AndOpensAsABackup()
     {
-        TestCluster cluster = new(1, options => options with { MaxRulesVersion = rules });
+        TestCluster cluster = new(1);
         TestNode node = cluster.RunUntilLeader();
         cluster.Await(cluster.Write(node, "k", "v"));
         MemoryFileSystem disk = new();
@@ -65,7 +60,7 @@ public sealed class SnapshotSaverTests
         IFile file = disk.Open(store.PathOf(saved), FileOpenMode.Read);
         byte[] bytes = new byte[saved.Metadata.LengthBytes];
         Assert.Equal(bytes.Length, file.Read(0, bytes));
-        Assert.Equal(hasSha256 ? SHA256.HashData(bytes.AsSpan(..^64)) : new byte[32], bytes[^40..^8]);
+        Assert.Equal(new byte[32], bytes[^40..^8]);
         using SnapshotFileReader backup = SnapshotFileReader.OpenBackup(file, saved.FileName);
         Assert.False(backup.ReadBlock().IsEmpty);
         Assert.True(backup.ReadBlock().IsEmpty);

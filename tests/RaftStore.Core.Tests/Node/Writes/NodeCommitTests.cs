@@ -84,13 +84,14 @@ public sealed class NodeCommitTests
         Assert.Equal(RulesVersion.Latest, cluster.Leader.Replica.View!.Rules);
     }
 
-    // The first leader runs an older build, and dies before the others learn that anything is committed.
+    // The first leader dies before the others learn that anything is committed. If its command survives, they return with a newer build. They would stop at
+    // a command that named that build's rules, which this store cannot apply.
     [Theory]
-    [InlineData(true, RulesVersion.Oldest)]
+    [InlineData(true, RulesVersion.Latest + 1)]
     [InlineData(false, RulesVersion.Latest)]
-    public void Rules_FirstLeaderLost_AreItsOwnOnlyIfItsCommandSurvives(bool survives, RulesVersion expected)
+    public void Rules_FirstLeaderLost_AreNamedAgainOnlyIfItsCommandIsLost(bool survives, RulesVersion laterBuild)
     {
-        RulesVersion build = RulesVersion.Oldest;
+        RulesVersion build = RulesVersion.Latest;
         TestCluster cluster = new(3, options => options with { MaxRulesVersion = build });
         cluster.CreepUntil(() => cluster.Nodes.Exists(node => node.Status.Role == RaftRole.Leader));
         TestNode first = cluster.Nodes.Single(node => node.Status.Role == RaftRole.Leader);
@@ -102,20 +103,25 @@ public sealed class NodeCommitTests
 
         cluster.Nodes.ForEach(node => node.Kill());
 
-        build = RulesVersion.Latest;
+        build = laterBuild;
         others.ForEach(node => node.Start());
         Assert.All(others, node => Assert.Equal(RulesVersion.None, node.Replica.View!.Rules));
         TestNode next = cluster.RunUntilLeader();
 
         Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(next, "a", "1")).Certainty);
-        Assert.Equal(expected, next.Replica.View!.Rules);
+        Assert.Equal(RulesVersion.Latest, next.Replica.View!.Rules);
     }
 
     [Fact]
     public void Rules_MembersOfANewerBuild_StayAndAnyMemberCanPoll()
     {
         const RulesVersion Newer = RulesVersion.Latest + 1;
-        TestCluster cluster = new(3, options => options with { MaxRulesVersion = Newer });
+        RulesVersion build = RulesVersion.Latest;
+        TestCluster cluster = new(3, options => options with { MaxRulesVersion = build });
+        cluster.Await(cluster.Write(cluster.RunUntilLeader(), "a", "1"));
+        build = Newer;
+        cluster.Nodes.ForEach(node => node.Kill());
+        cluster.Nodes.ForEach(node => node.Start());
         cluster.RunUntilLeader();
         cluster.Run(10_000);
         Assert.Equal(RulesVersion.Latest, cluster.Leader.Replica.View!.Rules);

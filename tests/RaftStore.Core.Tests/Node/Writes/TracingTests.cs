@@ -92,25 +92,23 @@ public sealed class TracingTests : IDisposable
         Assert.Equal(_forwardedBytes[0] - ForwardCodec.TraceBytes, _forwardedBytes[1]);
     }
 
-    // Such a leader responds exactly as an older build does.
     [Fact]
-    public void Write_LeaderRestartedWithoutTracing_IsForwardedInTheOldFormat()
+    public void Write_LeaderWithoutTracing_IsAppliedWithOnlyTheFollowersSpans()
     {
-        (TestNode leader, TestNode follower) = (_cluster.Leader, _cluster.Followers[0]);
-        _cluster.Await(_cluster.Write(follower, "a", "1"));
+        TestNode leader = _cluster.Leader;
+        TestNode follower = _cluster.Followers[0];
         _newNodesTrace = false;
         leader.Kill();
         leader.Start();
-
-        // The follower still takes the restarted node for the leader of its term.
-        _cluster.Await(Traced(() => _cluster.Write(follower, "a", "1")));
-        Assert.Equal(_forwardedBytes[0], _forwardedBytes[1]);
+        _cluster.Run(3000);
         _cluster.Await(follower.Replica.TransferLeadershipAsync(leader.Id, _cluster.NowMs + 5000));
         _cluster.Run(3000);
         Assert.Same(leader, _cluster.Leader);
 
         Assert.Equal(WriteCertainty.Applied, _cluster.Await(Traced(() => _cluster.Write(follower, "a", "1"))).Certainty);
-        Assert.Equal(_forwardedBytes[0], _forwardedBytes[^1]);
+
+        Assert.Equal(["raft.queue", "raft.forward", "raft.apply"], Ended(follower, under: "client"));
+        Assert.Empty(Ended(leader, under: "raft.forward"));
     }
 
     [Fact]

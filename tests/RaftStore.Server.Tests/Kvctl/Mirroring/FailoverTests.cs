@@ -58,18 +58,16 @@ public sealed class FailoverTests : IDisposable
         Assert.Equal(Enumerable.Repeat(608_000L, 48), _world.Standby.Leases.All.Select(lease => lease.TtlMs));
     }
 
-    // The checkpoint's format and the placeholder's id are those of commit 63842dad, which had one placeholder for each TTL.
     [Fact]
-    public async Task Promote_StandbyOfFormat1_GivesEachKeyItsOwnLease()
+    public async Task Promote_KeysOnASharedPlaceholder_GivesEachKeyItsOwnLease()
     {
         long placeholder = _world.Standby.Grant(8_900_000_000, id: 0x50B1_2C38_0000_0000 | 608);
         _world.Standby.Write(
-            Put("a", "1", placeholder), Put("b", "1", placeholder), Put("__mirror/", """{"format":1,"state":"Following","revision":3,"ttls":[608]}"""));
+            Put("a", "1", placeholder), Put("b", "1", placeholder), Put("__mirror/", """{"format":2,"state":"Following","revision":3,"ttls":[608]}"""));
 
         await PromoteAsync();
 
         Assert.Equal([(608_000L, 1), (608_000L, 1)], _world.Standby.Leases.All.Select(lease => (lease.TtlMs, lease.Keys.Count)));
-        Assert.Equal(1, _world.Checkpoint.Format);
     }
 
     [Theory]

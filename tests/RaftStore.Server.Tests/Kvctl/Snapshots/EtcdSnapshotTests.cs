@@ -33,7 +33,6 @@ public sealed class EtcdSnapshotTests : IDisposable
     [Theory]
     [InlineData("etcd-3.5.30")]
     [InlineData("etcd-3.4.23")]
-    [InlineData("raftstore-63842dad")]
     public async Task Restore_Sample_HasItsKeysLeasesUsersAndRoles(string name)
     {
         (Shell.Ran ran, KvView view) = await RestoreAsync(Sample(name));
@@ -46,7 +45,7 @@ public sealed class EtcdSnapshotTests : IDisposable
         Assert.Equal(["ada app True", "root root True", "web  False"],
             auth.Accounts.Select(user => $"{user.Name} {string.Join(',', user.Roles)} {user.Secret.Length > 0}"));
         Assert.Equal(["a a\0 Read", "app/ app0 Read, Write", "x  Write"], Permissions(auth.FindRole("app")!));
-        Assert.True(name.StartsWith('r') || BCrypt.Net.BCrypt.Verify("adapw", auth.FindUser("ada")!.Secret));
+        Assert.True(BCrypt.Net.BCrypt.Verify("adapw", auth.FindUser("ada")!.Secret));
         Assert.Equal(name == "etcd-3.4.23", ran.Error.Contains("warning", StringComparison.Ordinal));
 
         // The next account gets this number.
@@ -173,15 +172,6 @@ public sealed class EtcdSnapshotTests : IDisposable
         AuthAccount admin = Assert.Single(etcd.Accounts);
         Assert.Equal((true, AuthAccount.LockedSecret, "ops,root"), (etcd.IsEnabled, admin.Secret, string.Join(',', admin.Roles)));
         Assert.Equal(["\0  Read"], Permissions(etcd.FindRole("ops")!));
-    }
-
-    [Fact]
-    public async Task Inspect_FileOfAnEarlierVersion_WarnsThatEtcdWouldBeOpen()
-    {
-        Shell.Ran ran = await RunAsync("inspect", PathOf("raftstore-63842dad"));
-
-        Assert.Equal(0, ran.Code);
-        Assert.Contains("etcd will have no users and be open", ran.Error, StringComparison.Ordinal);
     }
 
     // kubeadm's etcd has no users, and is protected only by client certificates.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Fills an empty etcd or RaftStore, and saves its snapshot as NAME.db.gz.
+# Fills an empty etcd, and saves its snapshot as NAME.db.gz.
 #
 #   make.sh URL COMPACTED_REVISION NAME
 set -euo pipefail
