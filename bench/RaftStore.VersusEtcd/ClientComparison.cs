@@ -52,7 +52,7 @@ internal sealed class ClientComparison(int rounds, TimeSpan roundTime)
     public static RaftStoreClientOptions OptionsFor(Cluster raftStore)
     {
         RaftStoreClientOptions options = RaftStoreClientOptions.Parse(raftStore.Urls);
-        options.Tls = Certificates.ClientOptions();
+        options.Tls = Credentials.ClientOptions();
         return options;
     }
 
@@ -61,14 +61,14 @@ internal sealed class ClientComparison(int rounds, TimeSpan roundTime)
     private static EtcdClient Connect(Cluster cluster) => new(cluster.Urls, serverName: "127.0.0.1", configureChannelOptions: channel =>
     {
         channel.Credentials = ChannelCredentials.SecureSsl;
-        ((SocketsHttpHandler)(channel.HttpHandler ??= new SocketsHttpHandler())).SslOptions = Certificates.ClientOptions();
+        ((SocketsHttpHandler)(channel.HttpHandler ??= new SocketsHttpHandler())).SslOptions = Credentials.ClientOptions();
     });
 
     /// <summary>Lets the certificate's user read and write the benchmark's keys and nothing else. Both stores understand etcd's API for this.</summary>
     private static async Task EnableUsersAsync(Cluster cluster)
     {
         using EtcdClient admin = Connect(cluster);
-        foreach (string name in (string[])["root", Certificates.User])
+        foreach (string name in (string[])["root", Credentials.User])
         {
             await admin.UserAddAsync(new() { Name = name, Password = Guid.NewGuid().ToString() });
             await admin.RoleAddAsync(new() { Name = name });
@@ -77,7 +77,7 @@ internal sealed class ClientComparison(int rounds, TimeSpan roundTime)
 
         (ByteString from, ByteString end) = (ByteString.CopyFromUtf8("bench/"), ByteString.CopyFromUtf8("bench0"));
         Authpb.Permission keys = new() { PermType = Authpb.Permission.Types.Type.Readwrite, Key = from, RangeEnd = end };
-        await admin.RoleGrantPermissionAsync(new() { Name = Certificates.User, Perm = keys });
+        await admin.RoleGrantPermissionAsync(new() { Name = Credentials.User, Perm = keys });
         await admin.AuthEnableAsync(new AuthEnableRequest());
     }
 

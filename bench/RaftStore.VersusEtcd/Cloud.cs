@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
+using RaftStore.Testing.Network;
 
 namespace RaftStore.VersusEtcd;
 
@@ -40,9 +41,9 @@ internal static class Cloud
         using TcpListener listener = new(IPAddress.Loopback, 0);
         listener.Start();
         int port = ((IPEndPoint)listener.LocalEndpoint).Port;
-        using DelayingRelay? relay = delay is null ? null : new(0, port, delay.Value);
+        using TcpRelay? relay = delay is null ? null : new(0, port, new RelayLink { Delay = delay.Value });
         using Socket near = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        near.Connect(IPAddress.Loopback, relay?.Port ?? port);
+        near.Connect(IPAddress.Loopback, relay?.Address.Port ?? port);
         using Socket far = listener.AcceptSocket();
         byte[] message = [0];
         return Median(Probes, () =>

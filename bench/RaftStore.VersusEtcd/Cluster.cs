@@ -3,6 +3,7 @@ using System.Net.NetworkInformation;
 using Grpc.Core;
 using Grpc.Net.Client;
 using RaftStore.Etcd;
+using RaftStore.Testing.Network;
 
 namespace RaftStore.VersusEtcd;
 
@@ -19,7 +20,7 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
     private readonly Lock _lock = new();
     private readonly Process?[] _nodes = new Process?[Store.MaxNodes];
     private readonly GrpcChannel[] _channels = [.. Enumerable.Range(0, Store.MaxNodes).Select(node => Connect(store, node))];
-    private readonly List<DelayingRelay> _relays = [];
+    private readonly List<TcpRelay> _relays = [];
 
     private int _leader;
     private bool _isDisposed;
@@ -65,9 +66,9 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             Directory.CreateDirectory(directory);
-            Certificates.Write(directory);
+            Credentials.Write(directory);
             _relays.AddRange(Enumerable.Range(0, store.IsDelayed ? Store.MaxNodes : 0)
-                .Select(node => new DelayingRelay(store.RelayPort(node), store.PeerPort(node), Cloud.LinkDelay)));
+                .Select(node => new TcpRelay(store.RelayPort(node), store.PeerPort(node), new RelayLink { Delay = Cloud.LinkDelay })));
         }
 
         await RestartAllAsync();
@@ -140,7 +141,7 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
             EnableMultipleHttp2Connections = true,
             UseProxy = false,
             PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
-            SslOptions = Certificates.ClientOptions(),
+            SslOptions = Credentials.ClientOptions(),
         },
         DisposeHttpClient = true,
         InitialReconnectBackoff = RetryInterval,

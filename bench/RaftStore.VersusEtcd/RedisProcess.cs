@@ -35,11 +35,11 @@ internal sealed class RedisProcess(string directory, int port) : IDisposable
         Ssl = true,
         SslClientAuthenticationOptions = host =>
         {
-            System.Net.Security.SslClientAuthenticationOptions tls = Certificates.ClientOptions();
+            System.Net.Security.SslClientAuthenticationOptions tls = Credentials.ClientOptions();
             tls.TargetHost = host;
             return tls;
         },
-        User = Certificates.User,
+        User = Credentials.User,
         Password = _password,
     });
 
@@ -64,14 +64,14 @@ internal sealed class RedisProcess(string directory, int port) : IDisposable
         string[] command =
         [
             "redis-server", "--bind", "127.0.0.1", "--port", "0", "--tls-port", port.ToString(CultureInfo.InvariantCulture), "--save", "",
-            "--tls-cert-file", Certificates.CertificateFile, "--tls-key-file", Certificates.KeyFile, "--tls-ca-cert-file", Certificates.CaFile,
-            "--user", Certificates.User, "on", $">{_password}", "~*", "&*", "+@all",
+            "--tls-cert-file", Credentials.CertificateFile, "--tls-key-file", Credentials.KeyFile, "--tls-ca-cert-file", Credentials.CaFile,
+            "--user", Credentials.User, "on", $">{_password}", "~*", "&*", "+@all",
         ];
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             Directory.CreateDirectory(directory);
-            Certificates.Write(directory);
+            Credentials.Write(directory);
             _process = Process.Start(new ProcessStartInfo("setsid", command) { WorkingDirectory = directory, RedirectStandardOutput = true })!;
             return _process.StandardOutput;
         }

@@ -87,7 +87,7 @@ internal sealed record Store(string Name, string Version, string[] Command, int 
     private string[] TlsFlags(string data, string certificate, string key, string ca, params string[] more)
     {
         string Beside(string file) => Path.Combine(Path.GetDirectoryName(data)!, file);
-        return When(HasTls, [certificate, Beside(Certificates.CertificateFile), key, Beside(Certificates.KeyFile), ca, Beside(Certificates.CaFile), .. more]);
+        return When(HasTls, [certificate, Beside(Credentials.CertificateFile), key, Beside(Credentials.KeyFile), ca, Beside(Credentials.CaFile), .. more]);
     }
 
     /// <summary>Where the other nodes reach this one.</summary>

@@ -1,7 +1,7 @@
 using System.Diagnostics;
-using System.Runtime.InteropServices;
 using Grpc.Core;
 using RaftStore.Etcd;
+using RaftStore.Testing.Network;
 
 namespace RaftStore.VersusEtcd;
 
@@ -53,7 +53,7 @@ internal static class Workloads
             for (int i = 0; i < rate * seconds && recorder.Elapsed.TotalSeconds < 1.5 * seconds; i++)
             {
                 TimeSpan intended = TimeSpan.FromSeconds((double)i / rate);
-                SleepUntil(recorder.Start, intended);
+                PreciseSleep.Until(recorder.Start, intended);
                 permits.Wait();
                 puts.Add(PutAsync(cluster.Client(i), intended));
             }
@@ -142,17 +142,4 @@ internal static class Workloads
 
         return recorder.Finish()[Metric.P50Ms];
     }
-
-    /// <summary>Blocks until <paramref name="time"/> has passed since <paramref name="start"/>, a timestamp of <see cref="Stopwatch"/>.</summary>
-    public static void SleepUntil(long start, TimeSpan time)
-    {
-        while ((time - Stopwatch.GetElapsedTime(start)).TotalMicroseconds is > 0 and double early)
-        {
-            _ = SleepMicroseconds((uint)Math.Ceiling(early));
-        }
-    }
-
-    // .NET sleeps whole milliseconds, which is longer than a put takes.
-    [DllImport("libc", EntryPoint = "usleep")]
-    private static extern int SleepMicroseconds(uint microseconds);
 }

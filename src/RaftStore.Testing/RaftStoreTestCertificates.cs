@@ -1,18 +1,24 @@
 using System.Net;
+using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Testing;
 
 /// <summary>The CA of a test cluster with TLS, and its PEM files. The files are in a temporary directory, which is deleted with the cluster.</summary>
-public sealed class RaftStoreTestCertificates
+public sealed class RaftStoreTestCertificates : IDisposable
 {
     private const int ValidDays = 365;
+    private const int CaValidDays = 10 * ValidDays;
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-tls-");
-    private (string Certificate, string Key) _authority;
+    private X509Certificate2 _authority = null!;
 
-    internal RaftStoreTestCertificates() => ReplaceCa();
+    /// <param name="name">The CA's common name; null for one that no other CA has.</param>
+    /// <param name="parent">The CA that signs this one; null for a root.</param>
+    /// <param name="days">How long the CA is valid from now.</param>
+    internal RaftStoreTestCertificates(string? name = null, RaftStoreTestCertificates? parent = null, int days = CaValidDays) => CreateCa(name, parent, days);
 
     /// <summary>The CA that has signed the nodes' certificate, and that the nodes trust for client certificates.</summary>
     public string CaFile => Path.Combine(_directory.FullName, "ca.crt");
@@ -23,6 +29,14 @@ public sealed class RaftStoreTestCertificates
     /// <summary>A client certificate with its key. It names no user.</summary>
     internal string ClientFile => Path.Combine(_directory.FullName, "client.pem");
 
+    /// <summary>Trusts this CA alone.</summary>
+    internal X509ChainPolicy Policy => new()
+    {
+        TrustMode = X509ChainTrustMode.CustomRootTrust,
+        RevocationMode = X509RevocationMode.NoCheck,
+        CustomTrustStore = { _authority },
+    };
+
     /// <summary>Issues a certificate for a client, or for a node on this machine.</summary>
     /// <param name="name">The common name. A client with this certificate is the user of that name.</param>
     /// <param name="notBefore">The start of the validity; a day ago by default.</param>
@@ -30,40 +44,108 @@ public sealed class RaftStoreTestCertificates
     /// <returns>The certificate and its private key, as PEM text.</returns>
     public (string Certificate, string Key) Issue(string name, DateTimeOffset? notBefore = null, DateTimeOffset? notAfter = null)
     {
-        (string caCertificate, string caKey) = _authority;
-        using var authority = X509Certificate2.CreateFromPem(caCertificate, caKey);
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        CertificateRequest request = new($"CN={name}", key, HashAlgorithmName.SHA256);
-        SubjectAlternativeNameBuilder hosts = new();
-        hosts.AddDnsName("localhost");
-        hosts.AddIpAddress(IPAddress.Loopback);
-        request.CertificateExtensions.Add(hosts.Build());
-        DateTimeOffset now = DateTimeOffset.UtcNow;
-        using X509Certificate2 certificate =
-            request.Create(authority, notBefore ?? now.AddDays(-1), notAfter ?? now.AddDays(ValidDays), RandomNumberGenerator.GetBytes(16));
-        return (certificate.ExportCertificatePem() + "\n", key.ExportPkcs8PrivateKeyPem() + "\n");
+        // Strict clients, such as Python 3.13, demand the identifier of the CA's key.
+        var issuer = X509AuthorityKeyIdentifierExtension.CreateFromCertificate(_authority, includeKeyIdentifier: true, includeIssuerAndSerial: false);
+        return Sign(name, notBefore ?? InDays(-1), notAfter ?? InDays(ValidDays), [HostNames("localhost", "127.0.0.1"), issuer]);
     }
 
     /// <summary>Replaces the CA, and rewrites all files of the cluster. Restart the nodes afterwards.</summary>
-    public void ReplaceCa()
+    public void ReplaceCa() => CreateCa(name: null, parent: null, CaValidDays);
+
+    void IDisposable.Dispose() => Dispose();
+
+    /// <summary>Issues a certificate for one host, or replaces the one in the same files.</summary>
+    /// <param name="file">The name of the files, without an extension.</param>
+    /// <param name="host">A DNS name or an IP address, which is also the common name.</param>
+    /// <param name="isExpired">Whether it was valid until yesterday.</param>
+    /// <param name="extensions">What it says besides its host.</param>
+    internal TlsPaths IssueFiles(string file, string host, bool isExpired = false, X509Extension[]? extensions = null)
     {
+        (string certificate, string key) = Sign(host, InDays(-ValidDays), InDays(isExpired ? -1 : ValidDays), [HostNames(host), .. extensions ?? []]);
+        TlsPaths paths = new(Path.Combine(_directory.FullName, file + ".crt"), Path.Combine(_directory.FullName, file + ".key"), CaFile);
+        File.WriteAllText(paths.Key, key);
+        File.WriteAllText(paths.Certificate, certificate);
+        return paths;
+    }
+
+    /// <summary>The TLS options of a client that trusts this CA, and presents a new certificate of a user.</summary>
+    internal SslClientAuthenticationOptions ClientOptions(string user)
+    {
+        (string certificate, string key) = Issue(user);
+        return new SslClientAuthenticationOptions
+        {
+            ClientCertificateContext = SslStreamCertificateContext.Create(X509Certificate2.CreateFromPem(certificate, key), null, offline: true),
+            CertificateChainPolicy = Policy,
+        };
+    }
+
+    /// <summary>Deletes the files.</summary>
+    internal void Dispose()
+    {
+        if (Directory.Exists(_directory.FullName))
+        {
+            _directory.Delete(recursive: true);
+        }
+    }
+
+    private static DateTimeOffset InDays(int days) => DateTimeOffset.UtcNow.AddDays(days);
+
+    private static X509Extension HostNames(params string[] hosts)
+    {
+        SubjectAlternativeNameBuilder names = new();
+        foreach (string host in hosts)
+        {
+            if (IPAddress.TryParse(host, out IPAddress? address))
+            {
+                names.AddIpAddress(address);
+            }
+            else
+            {
+                names.AddDnsName(host);
+            }
+        }
+
+        return names.Build();
+    }
+
+    private void CreateCa(string? name, RaftStoreTestCertificates? parent, int days)
+    {
+        name ??= $"RaftStore test CA {RandomNumberGenerator.GetHexString(8)}";
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        CertificateRequest request = new($"CN=RaftStore test CA {RandomNumberGenerator.GetHexString(8)}", key, HashAlgorithmName.SHA256);
+        CertificateRequest request = new($"CN={name}", key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
-        using X509Certificate2 authority = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-ValidDays), DateTimeOffset.UtcNow.AddDays(10 * ValidDays));
-        _authority = (authority.ExportCertificatePem() + "\n", key.ExportPkcs8PrivateKeyPem());
-        File.WriteAllText(CaFile, _authority.Certificate);
+        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign, critical: true));
+        request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
+        if (parent is null)
+        {
+            _authority = request.CreateSelfSigned(InDays(-ValidDays), InDays(days));
+        }
+        else
+        {
+            using X509Certificate2 signed = parent.Sign(request, InDays(-ValidDays), InDays(days));
+            _authority = signed.CopyWithPrivateKey(key);
+        }
+
+        File.WriteAllText(CaFile, _authority.ExportCertificatePem() + "\n");
         Write(NodeFile, Issue("node"));
         Write(ClientFile, Issue("test-client"));
 
         static void Write(string path, (string Certificate, string Key) pair) => File.WriteAllText(path, pair.Certificate + pair.Key);
     }
 
-    internal void Delete()
+    private (string Certificate, string Key) Sign(string name, DateTimeOffset notBefore, DateTimeOffset notAfter, X509Extension[] extensions)
     {
-        if (Directory.Exists(_directory.FullName))
-        {
-            _directory.Delete(recursive: true);
-        }
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        CertificateRequest request = new($"CN={name}", key, HashAlgorithmName.SHA256);
+        Array.ForEach(extensions, request.CertificateExtensions.Add);
+        using X509Certificate2 certificate = Sign(request, notBefore, notAfter);
+        return (certificate.ExportCertificatePem() + "\n", key.ExportPkcs8PrivateKeyPem() + "\n");
+    }
+
+    // Unlike the other overload of Create, this one allows a certificate to outlive its CA, as openssl does.
+    private X509Certificate2 Sign(CertificateRequest request, DateTimeOffset notBefore, DateTimeOffset notAfter)
+    {
+        using ECDsa key = _authority.GetECDsaPrivateKey()!;
+        return request.Create(_authority.SubjectName, X509SignatureGenerator.CreateForECDsa(key), notBefore, notAfter, RandomNumberGenerator.GetBytes(16));
     }
 }

@@ -230,7 +230,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         await Task.WhenAll(clients.Select(client => client.DisposeAsync().AsTask())).ConfigureAwait(false);
         await InTurnAsync(() => Task.WhenAll(Nodes.Select(node => node.EndAsync(isGraceful: false)))).ConfigureAwait(false);
         _ports.ForEach(port => port.Dispose());
-        Certificates?.Delete();
+        Certificates?.Dispose();
     }
 
     internal static async Task WithinDeadlineAsync(string failure, Func<CancellationToken, Task> wait, CancellationToken cancellationToken)

@@ -8,7 +8,7 @@ namespace RaftStore.Testing;
 /// <remarks>An attached client uses the link for all connections, including those to nodes that it discovers later. Other clients are not affected.</remarks>
 public sealed class RaftStoreTestLink
 {
-    private readonly TrafficGate _trafficGate = new();
+    private readonly RelayLink _link = new();
     private readonly CancellationToken _clusterDisposed;
 
     internal RaftStoreTestLink(CancellationToken clusterDisposed) => _clusterDisposed = clusterDisposed;
@@ -22,14 +22,14 @@ public sealed class RaftStoreTestLink
         options.ConfigureHandler = handler =>
         {
             handler.ConnectCallback = (context, cancellationToken) =>
-                new(TcpRelay.ConnectAsync(context.DnsEndPoint, _trafficGate, _clusterDisposed, cancellationToken));
+                new(TcpRelay.ConnectAsync(context.DnsEndPoint, _link, _clusterDisposed, cancellationToken));
             return earlier?.Invoke(handler) ?? handler;
         };
     }
 
     /// <summary>Stops all traffic, like a network that drops packets: open connections stay silent, and new ones time out.</summary>
-    public void Cut() => _trafficGate.Close();
+    public void Cut() => _link.Cut();
 
     /// <summary>Restores a link that was cut. As with TCP, the bytes that were sent while the link was cut are then delivered.</summary>
-    public void Restore() => _trafficGate.Open();
+    public void Restore() => _link.Restore();
 }

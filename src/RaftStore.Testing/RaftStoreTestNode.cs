@@ -18,7 +18,7 @@ public sealed class RaftStoreTestNode
     private readonly RaftStoreTestCluster _cluster;
     private readonly RaftStoreServerOptions _options;
     private readonly IPEndPoint _clientAddress;
-    private readonly TrafficGate _trafficGate = new();
+    private readonly RelayLink _link = new();
     private volatile RunningServer? _instance;
 
     internal RaftStoreTestNode(
@@ -64,7 +64,7 @@ public sealed class RaftStoreTestNode
 
     internal string PeerAddress => _options.InitialCluster![Name];
 
-    internal bool IsFrozen => _trafficGate.IsClosed;
+    internal bool IsFrozen => _link.IsCut;
 
     /// <summary>Ends the node like a crash: its connections close, requests get no response, and leadership is not transferred. New connections are
     /// refused. Does nothing if the node is down.</summary>
@@ -89,14 +89,14 @@ public sealed class RaftStoreTestNode
     public void Freeze()
     {
         _ = Running;
-        _trafficGate.Close();
+        _link.Cut();
         _cluster.ApplyFaults();
     }
 
     /// <summary>Ends <see cref="Freeze"/>. The resumed node receives the requests that clients sent while it was frozen.</summary>
     public void Resume()
     {
-        _trafficGate.Open();
+        _link.Restore();
         _cluster.ApplyFaults();
     }
 
@@ -116,7 +116,7 @@ public sealed class RaftStoreTestNode
         RaftStoreServer server = await RaftStoreServer.StartAsync(_options, cancellationToken).ConfigureAwait(false);
         try
         {
-            TcpRelay relay = new(_clientAddress, new IPEndPoint(IPAddress.Loopback, server.ClientUrls[0].Port), _trafficGate);
+            TcpRelay relay = new(_clientAddress.Port, server.ClientUrls[0].Port, _link);
             _instance = new RunningServer(server, server.Services.GetRequiredService<NodeHost>(), relay);
         }
         catch

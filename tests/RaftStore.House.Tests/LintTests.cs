@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using RaftStore.TestKit.Processes;
 
 namespace RaftStore.House.Tests;
 
@@ -17,10 +18,8 @@ public sealed class LintTests
     private static async Task LintAsync(string linter, IEnumerable<string> files)
     {
         Requires.Programs(linter);
-        using Process process = Process.Start(new ProcessStartInfo(linter, files) { WorkingDirectory = Repository.Root, RedirectStandardOutput = true })!;
-        string findings = await process.StandardOutput.ReadToEndAsync();
-        await process.WaitForExitAsync();
+        ProgramResult ran = await ProgramResult.RunAsync(new ProcessStartInfo(linter, files) { WorkingDirectory = Repository.Root });
 
-        Assert.True(process.ExitCode == 0, $"{linter} exited with {process.ExitCode}:\n{findings}");
+        Assert.True(ran.Code == 0, $"{linter} exited with {ran.Code}:\n{ran.Printed}");
     }
 }

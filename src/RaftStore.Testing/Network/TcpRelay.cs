@@ -1,50 +1,51 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 
 namespace RaftStore.Testing.Network;
 
-/// <summary>Forwards TCP connections. While the gate is closed, the relay still accepts connections, but holds back all data and any close of a connection.
-/// When the gate opens, the delayed traffic arrives in order.</summary>
+/// <summary>Forwards TCP connections on loopback over a <see cref="RelayLink"/>. Like nginx, it accepts a connection first, and closes it if the target
+/// refuses. It also accepts while the link is cut.</summary>
 internal sealed class TcpRelay : IDisposable
 {
-    private const int BufferBytes = 16 << 10;
-
-    private readonly Socket _listener = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
     private readonly CancellationTokenSource _disposed = new();
-    private readonly TrafficGate _trafficGate;
+    private readonly ConcurrentDictionary<Socket, Socket> _serversByClient = [];
+    private readonly Socket _listener = NewSocket();
 
-    /// <summary>Listens on <paramref name="address"/>, and forwards each connection to <paramref name="target"/>.</summary>
-    public TcpRelay(IPEndPoint address, IPEndPoint target, TrafficGate gate)
+    /// <param name="port">The port to listen on; 0 picks a free one.</param>
+    /// <param name="targetPort">Where each connection goes.</param>
+    /// <param name="link">What happens to the data on the way.</param>
+    public TcpRelay(int port, int targetPort, RelayLink link)
     {
-        _trafficGate = gate;
-        _listener.Bind(address);
+        if (link.BytesPerSecond > 0)
+        {
+            // A large kernel buffer would hide from the sender how slow the link is.
+            _listener.ReceiveBufferSize = RelayLink.ChunkBytes;
+        }
+
+        _listener.Bind(new IPEndPoint(IPAddress.Loopback, port));
         _listener.Listen();
-        _ = AcceptAsync(target);
+        Address = (IPEndPoint)_listener.LocalEndPoint!;
+        _ = AcceptAsync(new IPEndPoint(IPAddress.Loopback, targetPort), link);
     }
 
-    /// <summary>Closes all connections at once. New ones are refused.</summary>
-    public void Dispose()
-    {
-        _disposed.Cancel();
-        _listener.Dispose();
-    }
+    public IPEndPoint Address { get; }
 
-    /// <summary>Connects to <paramref name="target"/> through a gate. This method throws if the target refuses the connection. A relay that listens on a port
+    /// <summary>Connects to <paramref name="target"/> over a link. This method throws if the target refuses the connection. A relay that listens on a port
     /// could not pass on the refusal, because it accepts the client first.</summary>
     /// <param name="closed">Closes the connection.</param>
-    public static async Task<Stream> ConnectAsync(EndPoint target, TrafficGate gate, CancellationToken closed, CancellationToken cancellationToken)
+    public static async Task<Stream> ConnectAsync(EndPoint target, RelayLink link, CancellationToken closed, CancellationToken cancellationToken)
     {
-        Socket near = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        Socket near = NewSocket();
         Socket far = new(SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            await gate.WaitUntilOpenAsync(cancellationToken).ConfigureAwait(false);
-            await far.ConnectAsync(target, cancellationToken).ConfigureAwait(false);
-            using Socket pair = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+            await link.ConnectAsync(far, target, cancellationToken).ConfigureAwait(false);
+            using Socket pair = NewSocket();
             pair.Bind(new IPEndPoint(IPAddress.Loopback, 0));
             pair.Listen();
             await near.ConnectAsync(pair.LocalEndPoint!, cancellationToken).ConfigureAwait(false);
-            _ = ForwardAsync(await pair.AcceptAsync(cancellationToken).ConfigureAwait(false), far, null, gate, closed);
+            _ = ForwardAsync(await pair.AcceptAsync(cancellationToken).ConfigureAwait(false), far, null, link, closed);
             return new NetworkStream(near, ownsSocket: true);
         }
         catch
@@ -55,9 +56,40 @@ internal sealed class TcpRelay : IDisposable
         }
     }
 
+    /// <summary>Refuses new connections from now on. The others stay open.</summary>
+    public void StopListening() => _listener.Dispose();
+
+    /// <summary>Resets one connection in both directions, if there is one.</summary>
+    public void ResetAny(Random random)
+    {
+        KeyValuePair<Socket, Socket>[] connections = _serversByClient.ToArray();
+        if (connections.Length > 0)
+        {
+            Reset(connections[random.Next(connections.Length)]);
+        }
+    }
+
+    /// <summary>Resets all connections in both directions.</summary>
+    public void ResetAll() => Array.ForEach(_serversByClient.ToArray(), Reset);
+
+    /// <summary>Closes all connections at once. New ones are refused.</summary>
+    public void Dispose()
+    {
+        StopListening();
+        _disposed.Cancel();
+    }
+
+    private static Socket NewSocket() => new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+
+    private static void Reset(KeyValuePair<Socket, Socket> connection)
+    {
+        connection.Key.Close(timeout: 0);
+        connection.Value.Close(timeout: 0);
+    }
+
     /// <summary>Copies both ways until either side closes, and then closes both sockets.</summary>
     /// <param name="target">The address that the <paramref name="server"/> socket connects to; null if the socket is already connected.</param>
-    private static async Task ForwardAsync(Socket client, Socket server, EndPoint? target, TrafficGate gate, CancellationToken closed)
+    private static async Task ForwardAsync(Socket client, Socket server, EndPoint? target, RelayLink link, CancellationToken closed)
     {
         using (client)
         using (server)
@@ -69,14 +101,12 @@ internal sealed class TcpRelay : IDisposable
                 client.NoDelay = server.NoDelay = true;
                 if (target is not null)
                 {
-                    await gate.WaitUntilOpenAsync(closed).ConfigureAwait(false);
-                    await server.ConnectAsync(target, closed).ConfigureAwait(false);
+                    await link.ConnectAsync(server, target, closed).ConfigureAwait(false);
                 }
 
-                await Task.WhenAny(CopyAsync(client, server, gate, ended.Token), CopyAsync(server, client, gate, ended.Token)).ConfigureAwait(false);
-                await gate.WaitUntilOpenAsync(closed).ConfigureAwait(false);
+                await link.CarryAsync(client, server, ended.Token).ConfigureAwait(false);
             }
-            catch (Exception exception) when (IsEnd(exception))
+            catch (Exception exception) when (RelayLink.IsEnd(exception))
             {
                 // Both sockets are about to be closed, so each peer will notice that the connection has ended.
             }
@@ -85,39 +115,28 @@ internal sealed class TcpRelay : IDisposable
         }
     }
 
-    private static async Task CopyAsync(Socket from, Socket to, TrafficGate gate, CancellationToken cancellationToken)
+    private async Task AcceptAsync(IPEndPoint target, RelayLink link)
     {
-        byte[] buffer = new byte[BufferBytes];
-        try
-        {
-            while (await from.ReceiveAsync(buffer, cancellationToken).ConfigureAwait(false) is > 0 and var count)
-            {
-                await gate.WaitUntilOpenAsync(cancellationToken).ConfigureAwait(false);
-                await to.SendAsync(buffer.AsMemory(0, count), cancellationToken).ConfigureAwait(false);
-            }
-        }
-        catch (Exception exception) when (IsEnd(exception))
-        {
-            // The caller closes both sockets.
-        }
-    }
-
-    private static bool IsEnd(Exception exception) => exception is SocketException or OperationCanceledException or ObjectDisposedException;
-
-    private async Task AcceptAsync(IPEndPoint target)
-    {
-        while (!_disposed.IsCancellationRequested)
+        while (!_listener.SafeHandle.IsClosed)
         {
             try
             {
-                Socket client = await _listener.AcceptAsync(_disposed.Token).ConfigureAwait(false);
-                _ = ForwardAsync(client, new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp), target, _trafficGate, _disposed.Token);
+                Socket client = await _listener.AcceptAsync().ConfigureAwait(false);
+                _ = ServeAsync(client, target, link);
             }
-            catch (Exception exception) when (IsEnd(exception))
+            catch (Exception exception) when (RelayLink.IsEnd(exception))
             {
-                // The relay was disposed, or a client gave up before it was accepted.
-                await Task.Delay(1, _disposed.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                // The relay stopped listening, or a client gave up before it was accepted.
+                await Task.Delay(1).ConfigureAwait(false);
             }
         }
+    }
+
+    private async Task ServeAsync(Socket client, IPEndPoint target, RelayLink link)
+    {
+        Socket server = NewSocket();
+        _serversByClient[client] = server;
+        await ForwardAsync(client, server, target, link, _disposed.Token).ConfigureAwait(false);
+        _serversByClient.TryRemove(client, out _);
     }
 }

@@ -15,15 +15,15 @@ public sealed class DataDirectoryTests
         new ClusterId(0x0123456789ABCDEF), new NodeId(2), "n2", state,
         new Configuration([new Member(new NodeId(1), "n1", "127.0.0.1:7501", "http://127.0.0.1:7401"), new Member(new NodeId(2), "n2", "127.0.0.1:7502", "")]));
 
-    private static CrashingFileSystem Formed()
+    private static ScriptedDisk Formed()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         using DataDirectory directory = DataDirectory.Open(disk, Root);
         directory.WriteIdentity(Identity());
         return disk;
     }
 
-    private static DataDirectoryException Refused(CrashingFileSystem disk)
+    private static DataDirectoryException Refused(ScriptedDisk disk)
     {
         string[] before = [.. disk.Paths];
         DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(disk, Root));
@@ -34,7 +34,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public void WriteIdentity_Reopened_ReturnsIt()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         using (DataDirectory directory = DataDirectory.Open(disk, Root))
         {
             Assert.Null(directory.Identity);
@@ -52,7 +52,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public void WriteIdentity_NodeReplacesOneWithItsName_ReturnsIt()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         Member[] voters = [new(new NodeId(1), "n1", "127.0.0.1:7501", "http://127.0.0.1:7401") { Instance = 5 },
             new(new NodeId(2), "n2", "127.0.0.1:7502", "")];
         Member self = new(new NodeId(4), "n2", "127.0.0.1:7502", "") { Instance = 77, AutoPromote = true, Replaces = new NodeId(2) };
@@ -75,7 +75,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public void Open_InUse_RefusedWithoutChange()
     {
-        CrashingFileSystem disk = Formed();
+        ScriptedDisk disk = Formed();
         using DataDirectory first = DataDirectory.Open(disk, Root);
 
         Assert.Contains("another process", Refused(disk).Message, StringComparison.Ordinal);
@@ -89,7 +89,7 @@ public sealed class DataDirectoryTests
     [InlineData("wal/0000000000000001.wal")]
     public void Open_ForeignDirectory_RefusedWithoutChange(string file)
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         disk.CreateDirectory(System.IO.Path.GetDirectoryName($"{Root}/{file}")!);
         disk.SetContent($"{Root}/{file}", [1]);
 
@@ -99,7 +99,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public void Open_OnlyForeignSubdirectories_IsRefused()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         disk.CreateDirectory(Root + "/photos");
 
         Assert.Contains("photos", Refused(disk).Message, StringComparison.Ordinal);
@@ -108,7 +108,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public void Open_FreshVolume_Works()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         disk.CreateDirectory(Root + "/lost+found");
 
         using DataDirectory directory = DataDirectory.Open(disk, Root);
@@ -118,13 +118,13 @@ public sealed class DataDirectoryTests
     [Fact]
     public void Identity_AnyFlippedBit_IsRefused()
     {
-        CrashingFileSystem whole = Formed();
+        ScriptedDisk whole = Formed();
         byte[] content = whole.Content(IdentityPath);
         for (int place = 0; place < content.Length; place++)
         {
             for (int bit = 0; bit < 8; bit++)
             {
-                CrashingFileSystem disk = whole.Clone();
+                ScriptedDisk disk = whole.Clone();
                 byte[] damaged = [.. content];
                 damaged[place] ^= (byte)(1 << bit);
                 disk.SetContent(IdentityPath, damaged);
@@ -137,7 +137,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public void Identity_CutAtAnyByte_IsRefused()
     {
-        CrashingFileSystem disk = Formed();
+        ScriptedDisk disk = Formed();
         byte[] content = disk.Content(IdentityPath);
         for (int cut = 0; cut < content.Length; cut++)
         {
@@ -149,7 +149,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public void Identity_NewerFormat_RefusedWithReason()
     {
-        CrashingFileSystem disk = Formed();
+        ScriptedDisk disk = Formed();
         string text = System.Text.Encoding.UTF8.GetString(disk.Content(IdentityPath)).Replace("\"format\": 1", "\"format\": 2", StringComparison.Ordinal);
         int end = text.IndexOf(",\n  \"crc32c\"", StringComparison.Ordinal);
         uint crc = Crc32C.Compute(System.Text.Encoding.UTF8.GetBytes(text[..end]));
@@ -161,7 +161,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public void Identity_Huge_RefusedWithoutReading()
     {
-        CrashingFileSystem disk = Formed();
+        ScriptedDisk disk = Formed();
         disk.SetContent(IdentityPath, new byte[IdentityFile.MaxLengthBytes + 1]);
 
         Assert.Contains("but can have at most", Refused(disk).Message, StringComparison.Ordinal);
@@ -172,8 +172,8 @@ public sealed class DataDirectoryTests
     [InlineData("durable")]
     public void Open_FormedNodeWithoutLog_IsRefused(string missing)
     {
-        CrashingFileSystem disk = Formed();
-        disk.Remove($"{Root}/wal/{missing}");
+        ScriptedDisk disk = Formed();
+        disk.Delete($"{Root}/wal/{missing}");
 
         Assert.Contains("missing", Refused(disk).Message, StringComparison.Ordinal);
     }
@@ -181,7 +181,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public void Bootstrap_AnotherCluster_StartsNewLog()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         using DataDirectory directory = DataDirectory.Open(disk, Root);
         directory.WriteIdentity(Identity(BootstrapPhase.Forming));
         WalDirectoryOf(disk, new ClusterId(9));
@@ -201,7 +201,8 @@ public sealed class DataDirectoryTests
             bool crashed = false;
             for (int seed = 0; seed < 4; seed++)
             {
-                CrashingFileSystem disk = new() { CrashAt = step };
+                ScriptedDisk disk = new();
+                disk.CrashAt(step);
                 BootstrapPhase? written = null;
                 try
                 {
@@ -216,7 +217,7 @@ public sealed class DataDirectoryTests
                     crashed = true;
                 }
 
-                disk.PowerCut(new Random(seed));
+                disk.PowerCut(seed);
                 using DataDirectory reopened = DataDirectory.Open(disk, Root);
                 BootstrapPhase? found = reopened.Identity?.State;
                 Assert.True(found == written || found == (written is null ? BootstrapPhase.Forming : BootstrapPhase.Formed),
@@ -235,7 +236,7 @@ public sealed class DataDirectoryTests
     [Fact]
     public void Open_JoinInterruptedBeforeTheLog_FinishesIt()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         Member self = new(new NodeId(3), "n3", "127.0.0.1:7503", "") { Instance = 77 };
         Configuration members = new(Identity().InitialMembers.Voters, [], [self], new NodeId(4));
         using (DataDirectory directory = DataDirectory.Open(disk, Root))
@@ -249,7 +250,7 @@ public sealed class DataDirectoryTests
         Assert.True(disk.DirectoryExists(reopened.WalPath));
     }
 
-    private static void WalDirectoryOf(CrashingFileSystem disk, ClusterId cluster)
+    private static void WalDirectoryOf(ScriptedDisk disk, ClusterId cluster)
     {
         disk.CreateDirectory(Root + "/wal");
         WalDirectory.Begin(disk, Root + "/wal", cluster);

@@ -14,7 +14,7 @@ public sealed class DirectoryReplacementTests
     [Fact]
     public void CommitReplacement_Done_ArchivesTheOldContents()
     {
-        CrashingFileSystem disk = Prepared(out byte[] oldIdentity);
+        ScriptedDisk disk = Prepared(out byte[] oldIdentity);
         using (DataDirectory directory = DataDirectory.Open(disk, Root))
         {
             directory.CommitReplacement();
@@ -32,7 +32,7 @@ public sealed class DirectoryReplacementTests
     [Fact]
     public void CommitReplacement_Twice_Works()
     {
-        CrashingFileSystem disk = Prepared(out _);
+        ScriptedDisk disk = Prepared(out _);
         using DataDirectory directory = DataDirectory.Open(disk, Root);
         directory.CommitReplacement();
         ClusterId second = new(0x22);
@@ -56,7 +56,7 @@ public sealed class DirectoryReplacementTests
         {
             for (int second = 1; second <= operations + 1; second++)
             {
-                CrashingFileSystem disk = Prepared(out _);
+                ScriptedDisk disk = Prepared(out _);
                 Random random = new((first * 1000) + second);
                 Crash(disk, first, isPowerCut, random, directory => directory.CommitReplacement());
                 Crash(disk, second, isPowerCut, random, _ => { });
@@ -80,7 +80,7 @@ public sealed class DirectoryReplacementTests
         {
             for (int second = 1; second <= 20; second++)
             {
-                CrashingFileSystem disk = new();
+                ScriptedDisk disk = new();
                 Make(disk, Root, DataDirectoryTests.Identity());
                 Random random = new((first * 1000) + second);
                 Crash(disk, first, isPowerCut, random, directory => directory.Erase());
@@ -100,9 +100,9 @@ public sealed class DirectoryReplacementTests
         Assert.Equal(2, seen.Count);
     }
 
-    private static CrashingFileSystem Prepared(out byte[] oldIdentity)
+    private static ScriptedDisk Prepared(out byte[] oldIdentity)
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         Make(disk, Root, DataDirectoryTests.Identity());
         oldIdentity = disk.Content($"{Root}/identity.json");
         using DataDirectory directory = DataDirectory.Open(disk, Root);
@@ -110,7 +110,7 @@ public sealed class DirectoryReplacementTests
         return disk;
     }
 
-    private static void Make(CrashingFileSystem disk, string path, NodeIdentity identity)
+    private static void Make(ScriptedDisk disk, string path, NodeIdentity identity)
     {
         using DataDirectory directory = DataDirectory.Open(disk, path);
         SnapshotStore snapshots = SnapshotStore.Open(disk, directory.SnapshotPath, identity.Cluster);
@@ -126,21 +126,21 @@ public sealed class DirectoryReplacementTests
         directory.WriteIdentity(identity);
     }
 
-    private static int OperationsOf(CrashingFileSystem disk)
+    private static int OperationsOf(ScriptedDisk disk)
     {
         using DataDirectory directory = DataDirectory.Open(disk, Root);
-        int before = disk.Operations;
+        int before = disk.Journal.Count;
         directory.CommitReplacement();
-        return disk.Operations - before;
+        return disk.Journal.Count - before;
     }
 
-    private static void Crash(CrashingFileSystem disk, int operation, bool isPowerCut, Random random, Action<DataDirectory> run)
+    private static void Crash(ScriptedDisk disk, int operation, bool isPowerCut, Random random, Action<DataDirectory> run)
     {
         try
         {
             if (operation > 0)
             {
-                disk.CrashAt = disk.Operations + operation;
+                disk.CrashAt(operation);
             }
 
             using DataDirectory directory = DataDirectory.Open(disk, Root);
@@ -153,14 +153,14 @@ public sealed class DirectoryReplacementTests
 
         if (isPowerCut)
         {
-            disk.PowerCut(random);
+            disk.PowerCut(random.Next());
         }
 
         disk.Restart();
     }
 
     /// <summary>The cluster that owns the directory; identity, log and snapshots must all belong to it.</summary>
-    private static ClusterId Held(CrashingFileSystem disk)
+    private static ClusterId Held(ScriptedDisk disk)
     {
         using DataDirectory directory = DataDirectory.Open(disk, Root);
         ClusterId cluster = directory.Identity!.Cluster;

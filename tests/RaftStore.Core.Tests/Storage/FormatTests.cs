@@ -74,7 +74,7 @@ public sealed class FormatTests
     [Fact]
     public void Snapshot_Written_HasGoldenBytes()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         SnapshotStore store = SnapshotStore.Open(disk, "snapshots", Cluster);
         SnapshotMetadata metadata = new(new EntryId(42, 3), 777, new Configuration([new Member(new NodeId(1), "n1", "h:1", "u")]), 0);
         SnapshotFile written = SnapshotStoreTests.Write(store, metadata, Encoding.ASCII.GetBytes("content"));
@@ -89,7 +89,7 @@ public sealed class FormatTests
     [Fact]
     public void Log_ReleasedFormat_Opens()
     {
-        CrashingFileSystem disk = LogOf(GoldenBytes.Segment, GoldenBytes.DurableEndBefore, GoldenBytes.DurableLogEnd);
+        ScriptedDisk disk = LogOf(GoldenBytes.Segment, GoldenBytes.DurableEndBefore, GoldenBytes.DurableLogEnd);
 
         using WriteAheadLog log = LogDriver.Open(disk, out RecoveredLog found, snapshot: new EntryId(9, 2));
 
@@ -101,7 +101,7 @@ public sealed class FormatTests
     public void Log_ReleasedFormatWithTruncation_OpensWithRest()
     {
         const int bytesToTheReset = 64 + 64 + 56 + 64 + 48 + 80;
-        CrashingFileSystem disk = LogOf(GoldenBytes.Segment[..(2 * bytesToTheReset)], GoldenBytes.DurableEndBefore, "");
+        ScriptedDisk disk = LogOf(GoldenBytes.Segment[..(2 * bytesToTheReset)], GoldenBytes.DurableEndBefore, "");
 
         using WriteAheadLog log = LogDriver.Open(disk, out RecoveredLog found);
 
@@ -120,7 +120,7 @@ public sealed class FormatTests
     [Fact]
     public void Snapshot_ReleasedFormat_Opens()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         disk.CreateDirectory("snapshots");
         disk.SetContent("snapshots/000000000000002a-0000000000000003.snap", Convert.FromHexString(GoldenBytes.Snapshot));
 
@@ -164,9 +164,9 @@ public sealed class FormatTests
         Assert.Equal(expected, Encoding.UTF8.GetString(IdentityFile.Encode(DataDirectoryTests.Identity())));
     }
 
-    private static CrashingFileSystem LogOf(string segment, string durableEndBefore, string durableEnd)
+    private static ScriptedDisk LogOf(string segment, string durableEndBefore, string durableEnd)
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         disk.CreateDirectory("wal");
         disk.SetContent("wal/0000000000000001.wal", Padded(64 << 10, (0, segment)));
         disk.SetContent("wal/hardstate", Padded(8192, (0, GoldenBytes.HardState), (4096, GoldenBytes.HardState)));

@@ -13,7 +13,7 @@ public sealed class QuarantineMarkerTests
     [Fact]
     public void Marker_Written_FoundUntilRemoved()
     {
-        CrashingFileSystem disk = Formed();
+        ScriptedDisk disk = Formed();
         Assert.Null(MarkOf(disk).Read());
 
         MarkOf(disk).Write(Note);
@@ -34,7 +34,7 @@ public sealed class QuarantineMarkerTests
     [InlineData("{\"index\":1,\"ownHash\":\"a\",\"otherHash\":\"b\"}")]
     public void Marker_Damaged_CountsAsFoundByAMajority(string content)
     {
-        CrashingFileSystem disk = Formed();
+        ScriptedDisk disk = Formed();
         MarkOf(disk).Write(Note);
         disk.SetContent($"{Root}/{QuarantineMarker.Name}", Encoding.UTF8.GetBytes(content));
 
@@ -50,8 +50,8 @@ public sealed class QuarantineMarkerTests
             crashed = false;
             for (int seed = 0; seed < 4; seed++)
             {
-                CrashingFileSystem disk = Formed();
-                disk.CrashAt = disk.Operations + step;
+                ScriptedDisk disk = Formed();
+                disk.CrashAt(step);
                 List<QuarantineInfo?> possible = [null];
                 try
                 {
@@ -67,7 +67,7 @@ public sealed class QuarantineMarkerTests
                     crashed = true;
                 }
 
-                disk.PowerCut(new Random(seed));
+                disk.PowerCut(seed);
                 Assert.Contains(MarkOf(disk).Read(), possible);
             }
         }
@@ -81,11 +81,11 @@ public sealed class QuarantineMarkerTests
         for (int step = 1; crashed; step++)
         {
             crashed = false;
-            CrashingFileSystem disk = Formed();
+            ScriptedDisk disk = Formed();
             MarkOf(disk).Write(Note);
             MarkAsOlderCopy(disk);
             Form(disk, $"{Root}/recovery.tmp", coming);
-            disk.CrashAt = disk.Operations + step;
+            disk.CrashAt(step);
             try
             {
                 using DataDirectory directory = DataDirectory.Open(disk, Root);
@@ -96,8 +96,7 @@ public sealed class QuarantineMarkerTests
                 crashed = true;
             }
 
-            disk.PowerCut(new Random(step));
-            disk.Restart();
+            disk.PowerCut(step);
             using DataDirectory reopened = DataDirectory.Open(disk, Root);
             Assert.Equal(reopened.Identity!.Cluster == coming ? null : Note, reopened.Quarantine.Read());
             Assert.Equal(reopened.Identity.Cluster == coming, disk.FileExists($"{Root}/before-{coming}/{QuarantineMarker.Name}"));
@@ -108,10 +107,9 @@ public sealed class QuarantineMarkerTests
     [Fact]
     public void OlderCopy_Marked_SurvivesAPowerCutUntilErased()
     {
-        CrashingFileSystem disk = Formed();
+        ScriptedDisk disk = Formed();
         MarkAsOlderCopy(disk);
-        disk.PowerCut(new Random(1));
-        disk.Restart();
+        disk.PowerCut(1);
 
         using DataDirectory directory = DataDirectory.Open(disk, Root);
         Assert.True(directory.IsOlderCopy);
@@ -119,27 +117,27 @@ public sealed class QuarantineMarkerTests
         Assert.False(directory.IsOlderCopy);
     }
 
-    private static void MarkAsOlderCopy(CrashingFileSystem disk)
+    private static void MarkAsOlderCopy(ScriptedDisk disk)
     {
         using DataDirectory directory = DataDirectory.Open(disk, Root);
         directory.MarkAsOlderCopy();
     }
 
-    private static QuarantineMarker MarkOf(CrashingFileSystem disk)
+    private static QuarantineMarker MarkOf(ScriptedDisk disk)
     {
         disk.Restart();
         using DataDirectory directory = DataDirectory.Open(disk, Root);
         return directory.Quarantine;
     }
 
-    private static CrashingFileSystem Formed()
+    private static ScriptedDisk Formed()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         Form(disk, Root, DataDirectoryTests.Identity().Cluster);
         return disk;
     }
 
-    private static void Form(CrashingFileSystem disk, string path, ClusterId cluster)
+    private static void Form(ScriptedDisk disk, string path, ClusterId cluster)
     {
         using DataDirectory directory = DataDirectory.Open(disk, path);
         directory.WriteIdentity(DataDirectoryTests.Identity() with { Cluster = cluster });

@@ -37,7 +37,7 @@ public sealed class ExampleTests
         string[] environment =
         [
             "env", $"KVCTL_ENDPOINTS=https://127.0.0.1:1,{http.Address}", $"KVCTL_TOKEN={token.GetProperty("token").GetString()}",
-            $"SSL_CERT_FILE={cluster.Certificate!.Path}", $"NODE_EXTRA_CA_CERTS={cluster.Certificate.Path}",
+            $"SSL_CERT_FILE={cluster.Certificates!.CaFile}", $"NODE_EXTRA_CA_CERTS={cluster.Certificates.CaFile}",
         ];
         string[] lockCommand = [.. environment, .. await CommandAsync(tool, "lock", cluster.Directory)];
 
@@ -46,9 +46,9 @@ public sealed class ExampleTests
 
         // Twelve steps take longer than the TTL, so both the holder and the waiter must renew their leases.
         using ServerProcess holder = ServerProcess.StartProgram([.. lockCommand, "1000"]);
-        await PrintsAsync(holder, "got the lock");
+        await holder.PrintsAsync("got the lock");
         using ServerProcess waiter = ServerProcess.StartProgram([.. lockCommand, "1"]);
-        await PrintsAsync(holder, "step 12");
+        await holder.PrintsAsync("step 12");
         Assert.DoesNotContain("got the lock", waiter.Output, StringComparison.Ordinal);
 
         JsonElement held = (await http.JsonAsync("/v1/locks/demo-job"))!.Value;
@@ -84,9 +84,6 @@ public sealed class ExampleTests
         Assert.True(status is 200 or 201, $"{path}: {status} {body}");
         return JsonSerializer.Deserialize<JsonElement>(body);
     }
-
-    private static Task PrintsAsync(ServerProcess program, string text) => Eventually.HoldsAsync(
-        $"the example prints '{text}'", () => Task.FromResult(program.Output.Contains(text, StringComparison.Ordinal)), () => program.Output);
 
     private static async Task ExitsAsync(ServerProcess program, int code, string text)
     {

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using RaftStore.Etcd;
+using RaftStore.Testing.Network;
 
 namespace RaftStore.Integration.Failover;
 
@@ -10,7 +11,7 @@ public sealed class FailoverTests : IDisposable
     private static readonly string[] LongTimeouts = ["--election-timeout-min", "4s", "--election-timeout-max", "5s"];
 
     private readonly List<IDisposable> _owned = [];
-    private readonly Dictionary<TestNode, PeerProxy> _proxies = [];
+    private readonly Dictionary<TestNode, TcpRelay> _proxies = [];
 
     public void Dispose() => _owned.ForEach(item => item.Dispose());
 
@@ -102,11 +103,12 @@ public sealed class FailoverTests : IDisposable
             for (int combination = 1; combination < 8; combination++)
             {
                 await Eventually.PassAsync(TimeSpan.FromSeconds(1.5));
-                List<PeerProxy> restarted = [.. cluster.Nodes.Where((_, i) => ((combination >> i) & 1) == 1).Select(node => _proxies[node])];
-                restarted.ForEach(proxy => proxy.StopListening());
-                restarted.ForEach(proxy => proxy.Dispose());
+                List<TestNode> restarted = [.. cluster.Nodes.Where((_, i) => ((combination >> i) & 1) == 1)];
+                restarted.ForEach(node => _proxies[node].StopListening());
+                restarted.ForEach(node => _proxies[node].ResetAll());
+                restarted.ForEach(node => _proxies[node].Dispose());
                 await Eventually.PassAsync(TimeSpan.FromMilliseconds(200));
-                restarted.ForEach(proxy => proxy.Start());
+                restarted.ForEach(node => StartProxy(node, _proxies[node].Address.Port));
             }
 
             await Eventually.PassAsync(TimeSpan.FromSeconds(1.5));
@@ -186,13 +188,22 @@ public sealed class FailoverTests : IDisposable
         }
     }
 
+    /// <summary>Starts a proxy in front of a node's peer port, and makes the node advertise it.</summary>
+    private void StartProxy(TestNode node, int port)
+    {
+        TcpRelay proxy = new(port, node.PeerPort, new RelayLink());
+        _owned.Add(proxy);
+        _proxies[node] = proxy;
+        node.PeerAdvertise = proxy.Address.ToString();
+    }
+
     private async Task<TestCluster> StartAsync(int size, bool hasProxies, string[] arguments)
     {
         TestCluster cluster = new(size, arguments);
         _owned.Add(cluster);
         foreach (TestNode node in hasProxies ? cluster.Nodes : [])
         {
-            _owned.Add(_proxies[node] = new PeerProxy(node));
+            StartProxy(node, Ports.Next());
         }
 
         foreach (TestNode node in cluster.Nodes)

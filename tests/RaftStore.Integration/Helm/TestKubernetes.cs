@@ -25,7 +25,7 @@ internal sealed class TestKubernetes : IAsyncDisposable
         await _network.CreateAsync();
         _plane = await ControlPlane.CreateAsync();
         _store = new Store(_plane.Pki, isEtcd: true);
-        await _store.StartAsync(Store.Nodes);
+        await _store.StartAsync();
 
         // kubectl rewrites the kubeconfig in place. A controller that started meanwhile would read an empty file.
         await RunAsync($"kubectl config set-context --current --namespace {Namespace}");

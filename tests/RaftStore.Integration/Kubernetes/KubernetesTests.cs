@@ -15,7 +15,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         Requires.Programs("kubeadm", "kube-apiserver", "kube-controller-manager", "etcdctl");
         using ControlPlane plane = await ControlPlane.CreateAsync();
         using Store store = new(plane.Pki, isEtcd: false);
-        await store.StartAsync(Store.Nodes);
+        await store.StartAsync();
         string preflight = await plane.PreflightAsync(store);
         Assert.Contains("validating the external etcd version", preflight, StringComparison.Ordinal);
         Assert.DoesNotContain("ExternalEtcd", preflight, StringComparison.Ordinal);
@@ -27,20 +27,20 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         await plane.HoldsAsync("it has compacted",
             async () => (await store.EtcdctlAsync("get", "k", "--rev=2")).Output.Contains("compacted", StringComparison.Ordinal));
 
-        int leader = await store.FindLeaderAsync();
+        TestNode leader = await store.FindLeaderAsync();
         await WriteDuringAsync(plane, "kill", async () =>
         {
-            store.Kill(leader);
+            leader.Kill();
             await ScaleAsync(plane, "web", 5);
-            await store.StartAsync(leader);
+            await store.StartAsync();
         });
 
         Assert.Equal(0, await WriteDuringAsync(plane, "restart", async () =>
         {
-            foreach (int node in Store.Nodes.Concat(Store.Nodes))
+            foreach (TestNode node in store.Cluster.Nodes.Concat(store.Cluster.Nodes))
             {
-                await store.StopAsync(node);
-                await store.StartAsync(node);
+                await node.StopAsync();
+                await store.StartAsync();
                 await Eventually.PassAsync(TimeSpan.FromSeconds(3));
             }
         }));
@@ -61,7 +61,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         Requires.Programs("kubeadm", "kube-apiserver", "kube-controller-manager", "etcd", "etcdctl");
         using ControlPlane plane = await ControlPlane.CreateAsync();
         using Store etcd = new(plane.Pki, isEtcd: true), store = new(plane.Pki, isEtcd: false);
-        await Task.WhenAll(etcd.StartAsync(Store.Nodes), store.StartAsync(Store.Nodes));
+        await Task.WhenAll(etcd.StartAsync(), store.StartAsync());
         await plane.StartApiServerAsync(etcd);
         plane.StartControllers();
         await DeployAsync(plane, "before");
@@ -73,7 +73,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         plane.KillApiServer();
         import.Signal(Signals.Interrupt);
         Assert.True(await import.ExitCodeAsync() == 0, import.Output);
-        Array.ForEach(Store.Nodes, etcd.Kill);
+        etcd.Kill();
         await plane.StartApiServerAsync(store);
 
         Assert.Equal(names, await plane.ListAsync(ConfigMaps));
@@ -119,7 +119,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         const int Count = 50_000;
         using ControlPlane plane = await ControlPlane.CreateAsync();
         using Store store = new(plane.Pki, isEtcd);
-        await store.StartAsync(Store.Nodes);
+        await store.StartAsync();
         await plane.StartApiServerAsync(store);
         await plane.HoldsAsync("the namespace exists", async () => (await plane.ListAsync("/api/v1/namespaces")).Contains("default"));
 

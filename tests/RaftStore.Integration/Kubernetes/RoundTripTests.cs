@@ -23,7 +23,7 @@ public sealed class RoundTripTests : IDisposable
         Requires.Programs("kubeadm", "kube-apiserver", "etcd", "etcdctl", "etcdutl");
         using ControlPlane plane = await ControlPlane.CreateAsync();
         using Store etcd = new(plane.Pki, isEtcd: true), store = new(plane.Pki, isEtcd: false);
-        await etcd.StartAsync(Store.Nodes);
+        await etcd.StartAsync();
         await plane.StartApiServerAsync(etcd, "--etcd-compaction-interval=2s");
         foreach (string name in (string[])["kept", "edited", "deleted", "large"])
         {
@@ -155,7 +155,7 @@ public sealed class RoundTripTests : IDisposable
         plane.KillApiServer();
         (int code, string output) = await from.EtcdctlAsync("snapshot", "save", file);
         Assert.True(code == 0, output);
-        Array.ForEach(Store.Nodes, from.Kill);
+        from.Kill();
         await to.RestoreAsync(file);
         await plane.StartApiServerAsync(to);
     }

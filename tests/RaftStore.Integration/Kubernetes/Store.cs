@@ -3,121 +3,113 @@ using System.Diagnostics;
 namespace RaftStore.Integration.Kubernetes;
 
 /// <summary>Three nodes of RaftStore or of etcd, with kubeadm's certificates and its settings for etcd. A node's command never changes.</summary>
-internal sealed class Store(string pki, bool isEtcd) : IDisposable
+internal sealed class Store : ILauncher, IDisposable
 {
-    private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("raftstore-store-");
-    private readonly (int Client, int Peer, int Probes)[] _ports = [.. Nodes.Select(_ => (Ports.Next(), Ports.Next(), Ports.Next()))];
-    private readonly ServerProcess?[] _processes = new ServerProcess?[Nodes.Length];
+    private readonly string _pki;
+    private readonly bool _isEtcd;
+    private readonly Dictionary<TestNode, int> _tlsPorts;
 
-    public static int[] Nodes { get; } = [0, 1, 2];
+    public Store(string pki, bool isEtcd)
+    {
+        _pki = pki;
+        _isEtcd = isEtcd;
+        Cluster = new TestCluster(this, 3);
+        _tlsPorts = Cluster.Nodes.ToDictionary(node => node, _ => Ports.Next());
+    }
+
+    /// <summary>The nodes. Their usual client ports serve only probes and metrics.</summary>
+    public TestCluster Cluster { get; }
 
     /// <summary>The client addresses, separated by commas.</summary>
-    public string Endpoints => string.Join(',', Nodes.Select(ClientUrl));
+    public string Endpoints => string.Join(',', Cluster.Nodes.Select(ClientUrl));
 
     /// <summary>The processor time of the running nodes, and the sum of their highest resident memory.</summary>
-    public (TimeSpan Cpu, long PeakBytes) Usage => _processes.Select(node => Process.GetProcessById(node!.Id))
+    public (TimeSpan Cpu, long PeakBytes) Usage => Cluster.Nodes.Select(node => Process.GetProcessById(node.Process.Id))
         .Aggregate((Cpu: TimeSpan.Zero, PeakBytes: 0L), (sum, node) => (sum.Cpu + node.TotalProcessorTime, sum.PeakBytes + node.PeakWorkingSet64));
 
-    private string Logs => string.Join("\n\n", _processes.Select(node => string.Join('\n', (node?.Output ?? "").Split('\n').TakeLast(20))));
+    private TestNode First => Cluster.Nodes[0];
 
-    private string EtcdMembers => string.Join(',', Nodes.Select(node => $"n{node}=https://{Peer(node)}"));
+    private string EtcdMembers => Cluster.InitialMembers.Replace("=", "=https://", StringComparison.Ordinal);
 
     private string[] Credentials =>
-        ["--cacert", $"{pki}/etcd/ca.crt", "--cert", $"{pki}/apiserver-etcd-client.crt", "--key", $"{pki}/apiserver-etcd-client.key"];
+        ["--cacert", $"{_pki}/etcd/ca.crt", "--cert", $"{_pki}/apiserver-etcd-client.crt", "--key", $"{_pki}/apiserver-etcd-client.key"];
 
-    /// <summary>Starts nodes, and waits until their probes pass.</summary>
-    public async Task StartAsync(params int[] nodes)
+    /// <summary>Starts the nodes that are down, and waits until all probes pass.</summary>
+    public Task StartAsync()
     {
-        foreach (int node in nodes)
-        {
-            _processes[node]?.Dispose();
-            _processes[node] = ServerProcess.StartProgram(isEtcd ? EtcdCommand(node) : Command(node));
-        }
-
-        foreach (int node in nodes)
-        {
-            using NodeClient probe = new($"http://127.0.0.1:{_ports[node].Probes}");
-            await Eventually.HoldsAsync($"n{node} is ready", probe.IsReadyAsync, () => Logs);
-        }
+        Cluster.Nodes.Where(node => !node.IsRunning).ToList().ForEach(node => node.Start());
+        return Cluster.AllReadyAsync();
     }
 
-    public void Kill(int node) => _processes[node]?.Kill();
-
-    public Task StopAsync(int node)
-    {
-        _processes[node]!.Signal(Signals.Terminate);
-        return _processes[node]!.ExitCodeAsync();
-    }
+    public void Kill() => Cluster.Nodes.Where(node => node.IsRunning).ToList().ForEach(node => node.Kill());
 
     /// <summary>The command of <c>kvctl</c> for the first node. An etcd that it reads has the same certificates.</summary>
     public string[] KvctlCommand(params string[] arguments) =>
     [
         "env", "--default-signal=INT", .. Credentials.Chunk(2).Select(flag => $"ETCDCTL_{flag[0][2..].ToUpperInvariant()}={flag[1]}"),
-        .. Programs.Kvctl, .. arguments, "--endpoints", ClientUrl(0), .. Credentials,
+        .. Programs.Kvctl, .. arguments, "--endpoints", ClientUrl(First), .. Credentials,
     ];
 
     /// <summary>Runs <c>etcdctl</c> on the first node.</summary>
     public Task<(int Code, string Output)> EtcdctlAsync(params string[] arguments)
-        => Programs.TryRunAsync(["etcdctl", "--endpoints", ClientUrl(0), .. Credentials, .. arguments]);
+        => Programs.TryRunAsync(["etcdctl", "--endpoints", ClientUrl(First), .. Credentials, .. arguments]);
 
-    public async Task<int> FindLeaderAsync()
+    public async Task<TestNode> FindLeaderAsync()
     {
         string[] lines = (await Programs.RunAsync(["etcdctl", "endpoint", "status", "--endpoints", Endpoints, .. Credentials])).Split('\n');
-        return Nodes.Single(node => lines.Any(line => line.Split(", ") is [var url, _, _, _, "true", ..] && url == ClientUrl(node)));
+        return Cluster.Nodes.Single(node => lines.Any(line => line.Split(", ") is [var url, _, _, _, "true", ..] && url == ClientUrl(node)));
     }
 
     /// <summary>Loses all data, and restores a backup at the same addresses, as <c>docs/deployment.md</c> says.</summary>
     public async Task RestoreAsync(string backup)
     {
-        Array.ForEach(Nodes, Kill);
-        _data.Delete(recursive: true);
-        _data.Create();
-        if (isEtcd)
+        Kill();
+        Array.ForEach(Directory.GetDirectories(Cluster.Directory), data => Directory.Delete(data, recursive: true));
+        if (_isEtcd)
         {
-            await Task.WhenAll(Nodes.Select(node => Programs.RunAsync("etcdutl", "snapshot", "restore", backup, "--data-dir", $"{_data}/{node}",
-                "--name", $"n{node}", "--initial-advertise-peer-urls", $"https://{Peer(node)}", "--initial-cluster", EtcdMembers)));
-            await StartAsync(Nodes);
+            await Task.WhenAll(Cluster.Nodes.Select(node => Programs.RunAsync(["etcdutl", "snapshot", "restore", backup, .. EtcdMemberFlags(node)])));
+            await StartAsync();
             return;
         }
 
-        await Programs.RunAsync([.. Programs.Kvctl, "snapshot", "restore", backup, "--data", $"{_data}/0", "--name", "n0", "--peer", Peer(0)]);
-        await StartAsync(0);
-        foreach (int node in Nodes[1..])
+        await Programs.RunAsync(
+            [.. Programs.Kvctl, "snapshot", "restore", backup, "--data", First.DataPath, "--name", First.Name, "--peer", First.PeerAddress]);
+        foreach (TestNode node in Cluster.Nodes)
         {
-            await StartAsync(node);
-            using NodeClient probe = new($"http://127.0.0.1:{_ports[node].Probes}");
-            await Eventually.HoldsAsync($"n{node} has a vote",
-                async () => (await probe.SendJsonAsync(HttpMethod.Get, "/readyz/non_learner", null)).Status == 200, () => Logs);
+            node.Start();
+            await Cluster.AllReadyAsync();
+            await Cluster.HoldsAsync($"{node.Name} has a vote",
+                async () => await node.Http.SendJsonAsync(HttpMethod.Get, "/readyz/non_learner", null) is (200, _));
         }
     }
 
-    public void Dispose()
+    public void Dispose() => Cluster.Dispose();
+
+    IRunningProgram ILauncher.Start(IReadOnlyList<string> arguments)
     {
-        Array.ForEach(_processes, node => node?.Dispose());
-        _data.Delete(recursive: true);
+        TestNode node = Cluster.Nodes.Single(node => arguments.Contains(node.DataPath));
+        return ServerProcess.StartProgram(_isEtcd ? EtcdCommand(node) : Command(node));
     }
 
-    private string ClientUrl(int node) => $"https://localhost:{_ports[node].Client}";
+    private string ClientUrl(TestNode node) => $"https://localhost:{_tlsPorts[node]}";
 
-    private string Peer(int node) => $"127.0.0.1:{_ports[node].Peer}";
-
-    private string[] Command(int node) =>
+    private string[] Command(TestNode node) =>
     [
-        .. ServerProgram.Command, "--name", $"n{node}", "--data", $"{_data}/{node}", "--listen", $"https://127.0.0.1:{_ports[node].Client}",
-        "--peer-listen", Peer(node), "--cluster", string.Join(',', Nodes.Select(other => $"n{other}={Peer(other)}")),
-        "--metrics-listen", $"http://127.0.0.1:{_ports[node].Probes}",
-        "--tls-cert", $"{pki}/etcd/server.crt", "--tls-key", $"{pki}/etcd/server.key", "--tls-client-ca", $"{pki}/etcd/ca.crt", "--tls-client-auth", "required",
-        "--peer-tls-cert", $"{pki}/etcd/peer.crt", "--peer-tls-key", $"{pki}/etcd/peer.key", "--peer-tls-ca", $"{pki}/etcd/ca.crt",
+        .. ServerProgram.Command, .. node.Arguments.Select(argument => argument == "--listen" ? "--metrics-listen" : argument),
+        "--listen", $"https://127.0.0.1:{_tlsPorts[node]}", "--tls-client-auth", "required",
+        "--tls-cert", $"{_pki}/etcd/server.crt", "--tls-key", $"{_pki}/etcd/server.key", "--tls-client-ca", $"{_pki}/etcd/ca.crt",
+        "--peer-tls-cert", $"{_pki}/etcd/peer.crt", "--peer-tls-key", $"{_pki}/etcd/peer.key", "--peer-tls-ca", $"{_pki}/etcd/ca.crt",
     ];
 
-    private string[] EtcdCommand(int node) =>
+    private string[] EtcdMemberFlags(TestNode node) =>
+        ["--name", node.Name, "--data-dir", node.DataPath, "--initial-advertise-peer-urls", $"https://{node.PeerAddress}", "--initial-cluster", EtcdMembers];
+
+    private string[] EtcdCommand(TestNode node) =>
     [
-        "etcd", "--name", $"n{node}", "--data-dir", $"{_data}/{node}", "--listen-client-urls", $"https://127.0.0.1:{_ports[node].Client}",
-        "--advertise-client-urls", ClientUrl(node), "--listen-peer-urls", $"https://{Peer(node)}", "--initial-advertise-peer-urls", $"https://{Peer(node)}",
-        "--initial-cluster", EtcdMembers,
-        "--listen-metrics-urls", $"http://127.0.0.1:{_ports[node].Probes}", "--log-level", "error", "--snapshot-count", "10000",
-        "--cert-file", $"{pki}/etcd/server.crt", "--key-file", $"{pki}/etcd/server.key", "--trusted-ca-file", $"{pki}/etcd/ca.crt", "--client-cert-auth",
-        "--peer-cert-file", $"{pki}/etcd/peer.crt", "--peer-key-file", $"{pki}/etcd/peer.key", "--peer-trusted-ca-file", $"{pki}/etcd/ca.crt",
+        "etcd", .. EtcdMemberFlags(node), "--listen-client-urls", $"https://127.0.0.1:{_tlsPorts[node]}", "--advertise-client-urls", ClientUrl(node),
+        "--listen-peer-urls", $"https://{node.PeerAddress}", "--listen-metrics-urls", node.ClientAddress, "--log-level", "error", "--snapshot-count", "10000",
+        "--cert-file", $"{_pki}/etcd/server.crt", "--key-file", $"{_pki}/etcd/server.key", "--trusted-ca-file", $"{_pki}/etcd/ca.crt", "--client-cert-auth",
+        "--peer-cert-file", $"{_pki}/etcd/peer.crt", "--peer-key-file", $"{_pki}/etcd/peer.key", "--peer-trusted-ca-file", $"{_pki}/etcd/ca.crt",
         "--peer-client-cert-auth",
     ];
 }

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 
 namespace RaftStore.Integration.Vault;
@@ -24,15 +23,11 @@ public sealed class VaultTests : IDisposable
     {
         Requires.Programs("vault", "consul");
         using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
-
-        // The cluster's file also holds the key, which Vault does not accept in a file of CAs.
-        using X509Certificate2 ca = X509Certificate2.CreateFromPem(await File.ReadAllTextAsync(cluster.Certificate!.Path));
-        string caPath = await WriteAsync(ca.ExportCertificatePem());
         string etcd = $$"""
             "etcd" {
               address     = "{{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))}}"
               ha_enabled  = "true"
-              tls_ca_file = "{{caPath}}"
+              tls_ca_file = "{{cluster.Certificates!.CaFile}}"
               username    = "root"
               password    = "secret"
             }

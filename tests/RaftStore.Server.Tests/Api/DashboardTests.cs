@@ -1,12 +1,11 @@
 using System.Net;
 using System.Net.Http.Json;
-using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using RaftStore.Cluster.Settings;
-using RaftStore.Server.Tests.Security;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
+using RaftStore.Testing;
 
 namespace RaftStore.Server.Tests.Api;
 
@@ -65,7 +64,7 @@ public sealed partial class DashboardTests(OneNode node) : IClassFixture<OneNode
     [InlineData("required")]
     public async Task Proxy_WithTlsAndUsers_HasOnlyTheCallersPermissions(string clientAuth)
     {
-        using TestCa ca = new();
+        using RaftStoreTestCertificates ca = new();
         await using TestServer server = StartWithTls(ca, ca, clientAuth);
         using HttpClient client = await ConnectAsync(server, ca, "ada");
         (await client.GetAsync("/ui/proxy/1/v1/status")).EnsureSuccessStatusCode();
@@ -105,7 +104,7 @@ public sealed partial class DashboardTests(OneNode node) : IClassFixture<OneNode
     [Fact]
     public async Task ProxiedRequest_WithTheCertificateOfRoot_IsNotAuthenticated()
     {
-        using TestCa ca = new();
+        using RaftStoreTestCertificates ca = new();
         await using TestServer server = StartWithTls(ca, ca, "required");
         using HttpClient client = await ConnectAsync(server, ca, "root");
         await client.PutAsJsonAsync("/v1/auth/users/root", new { password = "p", roles = new[] { "root" } });
@@ -121,7 +120,7 @@ public sealed partial class DashboardTests(OneNode node) : IClassFixture<OneNode
     [Fact]
     public async Task Proxy_MembersCertificateFromAnotherCa_SaysWhatToChange()
     {
-        using TestCa forClients = new("clients"), forPeers = new("peers");
+        using RaftStoreTestCertificates forClients = new("clients"), forPeers = new("peers");
         await using TestServer server = StartWithTls(forClients, forPeers, "optional");
         using HttpClient client = await ConnectAsync(server, forClients, "ada");
 
@@ -130,23 +129,19 @@ public sealed partial class DashboardTests(OneNode node) : IClassFixture<OneNode
         Assert.Contains("a CA in --peer-tls-ca", detail, StringComparison.Ordinal);
     }
 
-    private static TestServer StartWithTls(TestCa forClients, TestCa forPeers, string clientAuth)
+    private static TestServer StartWithTls(RaftStoreTestCertificates forClients, RaftStoreTestCertificates forPeers, string clientAuth)
     {
-        (TlsPaths tls, TlsPaths peer) = (forClients.Issue("node", "127.0.0.1"), forPeers.Issue("peer", "127.0.0.1"));
+        (TlsPaths tls, TlsPaths peer) = (forClients.IssueFiles("node", "127.0.0.1"), forPeers.IssueFiles("peer", "127.0.0.1"));
         return TestServer.Start(
             ("name", "127.0.0.1"), ("listen", "https://127.0.0.1:0"), ("enable-fault-injection", "true"),
-            ("tls-cert", tls.Certificate), ("tls-key", tls.Key), ("tls-client-ca", forClients.CaPath), ("tls-client-auth", clientAuth),
-            ("peer-tls-cert", peer.Certificate), ("peer-tls-key", peer.Key), ("peer-tls-ca", forPeers.CaPath));
+            ("tls-cert", tls.Certificate), ("tls-key", tls.Key), ("tls-client-ca", forClients.CaFile), ("tls-client-auth", clientAuth),
+            ("peer-tls-cert", peer.Certificate), ("peer-tls-key", peer.Key), ("peer-tls-ca", forPeers.CaFile));
     }
 
     /// <summary>Returns a client with a certificate for this user, once the node is ready.</summary>
-    private static async Task<HttpClient> ConnectAsync(TestServer server, TestCa ca, string user)
+    private static async Task<HttpClient> ConnectAsync(TestServer server, RaftStoreTestCertificates ca, string user)
     {
-        TlsPaths own = ca.Issue(user, user);
-        SocketsHttpHandler handler = new();
-        handler.SslOptions.CertificateChainPolicy = ca.Policy;
-        handler.SslOptions.ClientCertificates = [X509Certificate2.CreateFromPemFile(own.Certificate, own.Key)];
-        HttpClient client = new(handler) { BaseAddress = server.BaseAddress };
+        HttpClient client = new(new SocketsHttpHandler { SslOptions = ca.ClientOptions(user) }) { BaseAddress = server.BaseAddress };
         await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
         return client;
     }

@@ -89,8 +89,8 @@ public sealed class DivergenceApiTests
 
     private static TestServer[] StartThree(string requestTimeout)
     {
-        int[] clientPorts = [RaftStoreProcess.FreePort(), RaftStoreProcess.FreePort(), RaftStoreProcess.FreePort()];
-        int[] peerPorts = [RaftStoreProcess.FreePort(), RaftStoreProcess.FreePort(), RaftStoreProcess.FreePort()];
+        int[] clientPorts = [Ports.Next(), Ports.Next(), Ports.Next()];
+        int[] peerPorts = [Ports.Next(), Ports.Next(), Ports.Next()];
         string initialMembers = string.Join(',', Enumerable.Range(0, 3).Select(i => $"n{i + 1}=127.0.0.1:{peerPorts[i]}"));
         return [.. Enumerable.Range(0, 3).Select(i => TestServer.Start(
             ("name", $"n{i + 1}"), ("listen", $"http://127.0.0.1:{clientPorts[i]}"), ("peer-listen", $"127.0.0.1:{peerPorts[i]}"), ("cluster", initialMembers),

@@ -10,8 +10,8 @@ namespace RaftStore.Server.Tests.Api;
 public sealed class ThreeNodesTests
 {
     private readonly string[] _names = ["n1", "n2", "n3"];
-    private readonly int[] _clientPorts = [RaftStoreProcess.FreePort(), RaftStoreProcess.FreePort(), RaftStoreProcess.FreePort()];
-    private readonly int[] _peerPorts = [RaftStoreProcess.FreePort(), RaftStoreProcess.FreePort(), RaftStoreProcess.FreePort()];
+    private readonly int[] _clientPorts = [Ports.Next(), Ports.Next(), Ports.Next()];
+    private readonly int[] _peerPorts = [Ports.Next(), Ports.Next(), Ports.Next()];
 
     [Fact]
     public async Task Api_FormingReadyAndWithoutMajority_ReportsEachState()

@@ -20,7 +20,7 @@ public sealed class NodeWithUsers : IAsyncLifetime
 
     public RaftStoreClient Connect(Action<RaftStoreClientOptions>? configure = null) => Clients.Default([new(_cluster.Nodes[0].ClientAddress)], options =>
     {
-        (options.ClusterId, options.CaFile) = (null, _cluster.Certificate!.Path);
+        (options.ClusterId, options.CaFile) = (null, _cluster.Certificates!.CaFile);
         configure?.Invoke(options);
     });
 

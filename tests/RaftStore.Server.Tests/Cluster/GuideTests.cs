@@ -45,9 +45,8 @@ public sealed partial class GuideTests
         string kvctl = Path.Combine(cluster.Directory, "kvctl");
         await File.WriteAllTextAsync(kvctl, $"#!/bin/bash\nexec '{ServerProgram.DotnetPath}' '{ServerProgram.KvctlPath}' \"$@\"\n");
         File.SetUnixFileMode(kvctl, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        using Process bash = Process.Start(new ProcessStartInfo("bash", ["-c", "exec 2>&1\n" + script])
+        ProgramResult ran = await ProgramResult.RunAsync(new ProcessStartInfo("bash", ["-c", "exec 2>&1\n" + script])
         {
-            RedirectStandardOutput = true,
             WorkingDirectory = cluster.Directory,
             Environment =
             {
@@ -55,9 +54,7 @@ public sealed partial class GuideTests
                 ["KVCTL_TIMEOUT"] = "2m",
                 ["PATH"] = $"{cluster.Directory}:{Environment.GetEnvironmentVariable("PATH")}",
             },
-        })!;
-        string printed = await bash.StandardOutput.ReadToEndAsync();
-        await bash.WaitForExitAsync();
-        return printed;
+        });
+        return ran.Output;
     }
 }

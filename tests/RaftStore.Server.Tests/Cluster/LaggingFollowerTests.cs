@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftStore.Testing.Network;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -56,8 +57,9 @@ public sealed class LaggingFollowerTests
         // After an election or a reconnect, resending is right. A busy machine must not cause either.
         using var cluster = new TestCluster(Launchers.Any, 3, TestCluster.LongTimeouts);
         TestNode follower = cluster.Nodes[2];
-        using SlowLink link = new(follower.PeerPort, bytesPerSecond: 1_250_000);
-        follower.PeerAdvertise = link.Address;
+        RelayLink link = new() { BytesPerSecond = 1_250_000 };
+        using TcpRelay relay = new(Ports.Next(), follower.PeerPort, link);
+        follower.PeerAdvertise = relay.Address.ToString();
         foreach (TestNode node in cluster.Nodes)
         {
             node.Start();
@@ -73,7 +75,7 @@ public sealed class LaggingFollowerTests
             leader = await cluster.LeaderAsync(otherThan: follower);
         }
 
-        long sentBefore = link.Bytes;
+        long sentBefore = link.PacedBytes;
         const int values = 8;
         string filling = new('x', 1_000_000);
         for (int i = 0; i < values; i++)
@@ -84,7 +86,7 @@ public sealed class LaggingFollowerTests
         await cluster.PutAsync(leader, "last", "here");
         await cluster.HoldsAsync($"{follower.Name} has the last write", async () => (await follower.Http.GetAsync("last", "stale")).Value == "here");
 
-        Assert.InRange(link.Bytes - sentBefore, values * filling.Length, 1.3 * values * filling.Length);
+        Assert.InRange(link.PacedBytes - sentBefore, values * filling.Length, 1.3 * values * filling.Length);
     }
 
     [Fact]

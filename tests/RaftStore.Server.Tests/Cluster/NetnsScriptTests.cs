@@ -143,14 +143,9 @@ public sealed class NetnsScriptTests : IAsyncLifetime
     {
         var start = new ProcessStartInfo(program, arguments)
         {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
             Environment = { ["DATA_DIR"] = _directory, ["NETNS"] = _prefix },
         };
-        using Process process = Process.Start(start)!;
-        Task<string> error = process.StandardError.ReadToEndAsync();
-        string output = await process.StandardOutput.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        return (process.ExitCode, process.ExitCode == 0 ? output : output + await error);
+        ProgramResult ran = await ProgramResult.RunAsync(start);
+        return (ran.Code, ran.Code == 0 ? ran.Output : ran.Printed);
     }
 }

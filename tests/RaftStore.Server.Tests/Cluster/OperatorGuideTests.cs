@@ -59,9 +59,8 @@ public sealed class OperatorGuideTests : IDisposable
             File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         }
 
-        using Process bash = Process.Start(new ProcessStartInfo("bash", ["-c", "exec 2>&1\nset -e\ntrap 'kill -9 $(cat n?.pid)' EXIT\n" + script])
+        ProgramResult ran = await ProgramResult.RunAsync(new ProcessStartInfo("bash", ["-c", "exec 2>&1\nset -e\ntrap 'kill -9 $(cat n?.pid)' EXIT\n" + script])
         {
-            RedirectStandardOutput = true,
             WorkingDirectory = _directory.FullName,
             Environment =
             {
@@ -72,9 +71,7 @@ public sealed class OperatorGuideTests : IDisposable
                 ["RAFTSTORE_REQUEST_TIMEOUT"] = "14s",
                 ["PATH"] = $"{_directory.FullName}:{Environment.GetEnvironmentVariable("PATH")}",
             },
-        })!;
-        string printed = await bash.StandardOutput.ReadToEndAsync();
-        await bash.WaitForExitAsync();
-        return printed;
+        });
+        return ran.Output;
     }
 }

@@ -7,8 +7,13 @@ namespace RaftStore.Server.Tests.Hosting;
 
 public sealed class ProgramTests : IDisposable
 {
+    private static readonly string[] Server = [ServerProgram.DotnetPath, ServerProgram.DllPath];
+
+    /// <summary>The server would refuse this variable of the tests as an unknown setting.</summary>
+    private static readonly string[] Unset = ["-u", "RAFTSTORE_UPDATE_REFERENCE"];
+
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-program-");
-    private readonly int _port = RaftStoreProcess.FreePort();
+    private readonly int _port = Ports.Next();
 
     private string Data => Path.Combine(_directory.FullName, "data");
 
@@ -17,7 +22,7 @@ public sealed class ProgramTests : IDisposable
     [Fact]
     public async Task Start_BadSetting_Exits2WithOneLineAndWritesNothing()
     {
-        (int exitCode, string errors) = await RaftStoreProcess.RunAsync("--data", Data, "--heartbeat-interval", "soon");
+        (int exitCode, string errors) = await RunAsync("--data", Data, "--heartbeat-interval", "soon");
 
         Assert.Equal(2, exitCode);
         Assert.Equal("raftstore: --heartbeat-interval 'soon' is not a duration: write a whole number with ms, s, m or h, such as 100ms.", errors.TrimEnd());
@@ -30,7 +35,7 @@ public sealed class ProgramTests : IDisposable
     [InlineData("--urls")]
     public async Task Start_FrameworkSetting_Exits2NamingIt(string flag)
     {
-        (int exitCode, string errors) = await RaftStoreProcess.RunAsync("--data", Data, flag, "x");
+        (int exitCode, string errors) = await RunAsync("--data", Data, flag, "x");
 
         Assert.Equal((2, $"raftstore: '{flag}' is not a setting. raftstore --help lists them."), (exitCode, errors.TrimEnd()));
     }
@@ -42,7 +47,7 @@ public sealed class ProgramTests : IDisposable
         taken.Start();
         int port = ((IPEndPoint)taken.LocalEndpoint).Port;
 
-        (int exitCode, string errors) = await RaftStoreProcess.RunAsync("--data", Data, "--listen", $"http://127.0.0.1:{port}", "--peer-listen", "127.0.0.1:0");
+        (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", $"http://127.0.0.1:{port}", "--peer-listen", "127.0.0.1:0");
 
         Assert.Equal(2, exitCode);
         Assert.Contains($"127.0.0.1:{port}", Assert.Single(errors.TrimEnd().Split('\n')), StringComparison.Ordinal);
@@ -54,11 +59,11 @@ public sealed class ProgramTests : IDisposable
     {
         using TcpListener taken = new(IPAddress.Loopback, 0);
         taken.Start();
-        using RaftStoreProcess process = RaftStoreProcess.Start("--data", Data, "--listen", $"http://{taken.LocalEndpoint}", "--log-format", "json");
 
-        Assert.Equal(2, await process.ExitAsync());
+        ProgramResult ran = await RunToEndAsync("--data", Data, "--listen", $"http://{taken.LocalEndpoint}", "--log-format", "json");
 
-        JsonNode[] lines = [.. (process.Output + process.Errors).TrimEnd().Split('\n').Select(line => JsonNode.Parse(line)!)];
+        Assert.Equal(2, ran.Code);
+        JsonNode[] lines = [.. ran.Printed.TrimEnd().Split('\n').Select(line => JsonNode.Parse(line)!)];
         Assert.All(lines, line => Assert.Matches(@"^\d{4}-\d\d-\d\dT[\d:.]{12}Z$", (string?)line["Timestamp"]));
         Assert.Equal((1000, Data), ((int)lines[0]["EventId"]!, (string?)lines[0]["State"]!["DataPath"]));
         Assert.Equal("Critical", (string?)lines[^1]["LogLevel"]);
@@ -68,7 +73,7 @@ public sealed class ProgramTests : IDisposable
     [Fact]
     public async Task Start_AddressOfAnotherMachine_Exits2AndLeavesNoData()
     {
-        (int exitCode, string errors) = await RaftStoreProcess.RunAsync("--data", Data, "--listen", "http://192.0.2.1:7400", "--insecure", "--peer-listen",
+        (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", "http://192.0.2.1:7400", "--insecure", "--peer-listen",
             "127.0.0.1:0");
 
         Assert.Equal(2, exitCode);
@@ -83,7 +88,7 @@ public sealed class ProgramTests : IDisposable
         taken.Start();
         int port = ((IPEndPoint)taken.LocalEndpoint).Port;
 
-        (int exitCode, string errors) = await RaftStoreProcess.RunAsync("--data", Data, "--listen", "http://127.0.0.1:0", "--peer-listen", $"127.0.0.1:{port}");
+        (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", "http://127.0.0.1:0", "--peer-listen", $"127.0.0.1:{port}");
 
         Assert.Equal(2, exitCode);
         Assert.Contains($"127.0.0.1:{port}", Assert.Single(errors.TrimEnd().Split('\n')), StringComparison.Ordinal);
@@ -95,7 +100,7 @@ public sealed class ProgramTests : IDisposable
         Directory.CreateDirectory(Data);
         await File.WriteAllTextAsync(Path.Combine(Data, "holiday.jpg"), "not ours");
 
-        (int exitCode, string errors) = await RaftStoreProcess.RunAsync("--data", Data, "--listen", "http://127.0.0.1:0", "--peer-listen", "127.0.0.1:0");
+        (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", "http://127.0.0.1:0", "--peer-listen", "127.0.0.1:0");
 
         Assert.Equal(3, exitCode);
         Assert.Contains(Data, Assert.Single(errors.TrimEnd().Split('\n')), StringComparison.Ordinal);
@@ -105,20 +110,20 @@ public sealed class ProgramTests : IDisposable
     [Fact]
     public async Task Start_DirectoryInUse_Exits3()
     {
-        using RaftStoreProcess first = await StartReadyAsync();
+        using ServerProcess first = await StartReadyAsync();
 
-        (int exitCode, string errors) = await RaftStoreProcess.RunAsync("--data", Data, "--listen", "http://127.0.0.1:0", "--peer-listen", "127.0.0.1:0");
+        (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", "http://127.0.0.1:0", "--peer-listen", "127.0.0.1:0");
 
         Assert.Equal(3, exitCode);
         Assert.Single(errors.TrimEnd().Split('\n'));
         first.Terminate();
-        Assert.Equal(0, await first.ExitAsync());
+        Assert.Equal(0, await first.ExitCodeAsync());
     }
 
     [Fact]
     public async Task Terminate_WithAWriteInFlight_FinishesItAndExits0()
     {
-        using RaftStoreProcess process = await StartReadyAsync();
+        using ServerProcess process = await StartReadyAsync();
         using TcpClient client = await BeginWriteAsync(process);
 
         process.Terminate();
@@ -128,43 +133,53 @@ public sealed class ProgramTests : IDisposable
         await client.GetStream().CopyToAsync(received);
 
         Assert.Equal(200, RawHttp.Parse(received.ToArray()).Status);
-        Assert.Equal(0, await process.ExitAsync());
-        using RaftStoreProcess again = await StartReadyAsync();
+        Assert.Equal(0, await process.ExitCodeAsync());
+        using ServerProcess again = await StartReadyAsync();
         using HttpClient reader = new();
         Assert.Equal("half", await reader.GetStringAsync($"http://127.0.0.1:{_port}/v1/kv/inflight"));
         again.Terminate();
-        Assert.Equal(0, await again.ExitAsync());
+        Assert.Equal(0, await again.ExitCodeAsync());
     }
 
     [Fact]
     public async Task Request_RunsOutOfMemory_Exits5()
     {
         // The budget is far above the heap's limit, so it admits a body whose buffer does not fit.
-        using RaftStoreProcess process = await StartReadyAsync(heapLimitBytes: 32 << 20);
+        using ServerProcess process = await StartReadyAsync($"DOTNET_GCHeapHardLimit={32 << 20:x}");
         using HttpClient client = new() { BaseAddress = new Uri($"http://127.0.0.1:{_port}") };
         using StringContent larger = new("""{"valueBytesMax":16777216}""", System.Text.Encoding.UTF8, "application/json");
         await TestServer.UntilAsync(async () => (await client.PatchAsync("/v1/cluster/settings", larger)).IsSuccessStatusCode, "the limit is raised");
 
         await Assert.ThrowsAsync<HttpRequestException>(() => client.PutAsync("/v1/kv/k", new ByteArrayContent(new byte[16 << 20])));
 
-        Assert.Equal(5, await process.ExitAsync());
+        Assert.Equal(5, await process.ExitCodeAsync());
     }
 
     [Fact]
     public async Task Terminate_Twice_ExitsAtOnce()
     {
-        using RaftStoreProcess process = await StartReadyAsync();
+        using ServerProcess process = await StartReadyAsync();
         using TcpClient client = await BeginWriteAsync(process);
 
         process.Terminate();
         await process.PrintsAsync("Stopping");
         process.Terminate();
 
-        Assert.Equal(143, await process.ExitAsync());
+        Assert.Equal(143, await process.ExitCodeAsync());
+    }
+
+    private static Task<ProgramResult> RunToEndAsync(params string[] arguments) => ProgramResult.RunAsync("env", [.. Unset, .. Server, .. arguments]);
+
+    /// <summary>Runs the server until it refuses to start. No refusal prints a stack trace.</summary>
+    private static async Task<(int ExitCode, string Errors)> RunAsync(params string[] arguments)
+    {
+        ProgramResult ran = await RunToEndAsync(arguments);
+        Assert.DoesNotContain("   at ", ran.Printed, StringComparison.Ordinal);
+        return (ran.Code, ran.Errors);
     }
 
     /// <summary>Sends a write without the end of its body.</summary>
-    private async Task<TcpClient> BeginWriteAsync(RaftStoreProcess process)
+    private async Task<TcpClient> BeginWriteAsync(ServerProcess process)
     {
         TcpClient client = new();
         await client.ConnectAsync(IPAddress.Loopback, _port);
@@ -179,25 +194,17 @@ public sealed class ProgramTests : IDisposable
         return client;
     }
 
-    private async Task<RaftStoreProcess> StartReadyAsync(long heapLimitBytes = 0)
+    /// <param name="variables">Environment variables, as <c>NAME=value</c>.</param>
+    private async Task<ServerProcess> StartReadyAsync(params string[] variables)
     {
-        RaftStoreProcess process = RaftStoreProcess.Start(heapLimitBytes,
-            "--data", Data, "--listen", $"http://127.0.0.1:{_port}", "--peer-listen", "127.0.0.1:0", "--heartbeat-interval", "15ms", "--election-timeout-min",
-            "150ms", "--max-memory", "1GiB");
-        using HttpClient client = new();
-        await TestServer.UntilAsync(
-            async () =>
-            {
-                try
-                {
-                    return (await client.GetAsync($"http://127.0.0.1:{_port}/readyz")).IsSuccessStatusCode;
-                }
-                catch (HttpRequestException)
-                {
-                    return false;
-                }
-            },
-            $"the process is ready; it printed {process.Output}{process.Errors}");
+        string address = $"http://127.0.0.1:{_port}";
+        ServerProcess process = ServerProcess.StartProgram(
+        [
+            "env", .. Unset, .. variables, .. Server, "--data", Data, "--listen", address, "--peer-listen", "127.0.0.1:0",
+            "--heartbeat-interval", "15ms", "--election-timeout-min", "150ms", "--max-memory", "1GiB",
+        ]);
+        using NodeClient client = new(address);
+        await Eventually.HoldsAsync("the process is ready", client.IsReadyAsync, () => process.Output);
         return process;
     }
 }

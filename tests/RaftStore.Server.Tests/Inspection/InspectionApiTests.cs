@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text;
 using System.Text.Json;
+using Microsoft.Extensions.Time.Testing;
 using RaftStore.Contracts;
 using RaftStore.Kv.Reads;
 using RaftStore.Server.Tests.Support;
@@ -105,7 +106,7 @@ public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
     public async Task Largest_AskedAgain_ScansOnlyIfTheResultIsOldAndTheStoreHasChanged()
     {
         string prefix = OneNode.Key();
-        ManualTime time = new();
+        FakeTimeProvider time = new();
         using KeyTreeService service = new(time);
         await node.PutAsync(prefix + "/a", "1");
         PrefixUsage first = await MeasureAsync();

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Text;
+using Microsoft.Extensions.Time.Testing;
 using RaftStore.Kv;
 using RaftStore.Kv.Auth;
-using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Inspection;
 
@@ -12,7 +12,7 @@ public sealed class TrafficSamplerTests
 {
     private static readonly Caller Ada = new(7, "ada", IPAddress.Loopback);
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly TrafficSampler _sampler;
 
     public TrafficSamplerTests() => _sampler = new TrafficSampler(_time);

@@ -3,6 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Testing;
 
 namespace RaftStore.Server.Tests.Security;
 
@@ -22,7 +23,7 @@ public sealed class CertificateChecksTests : IDisposable
         Advertise = "https://n1.store.test:7400",
     };
 
-    private readonly TestCa _ca = new();
+    private readonly RaftStoreTestCertificates _ca = new();
     private readonly LineLogger _log = new();
 
     public void Dispose() => _ca.Dispose();
@@ -40,7 +41,7 @@ public sealed class CertificateChecksTests : IDisposable
         using TlsFiles files = Open(isForPeers);
         TlsCredentials old = files.Current;
 
-        _ca.Issue("node", host, onlyUsage: onlyUsage);
+        _ca.IssueFiles("node", host, extensions: onlyUsage is null ? [] : [new X509EnhancedKeyUsageExtension([new Oid(onlyUsage)], critical: false)]);
         files.Reload();
 
         Assert.Equal(reason is not null, ReferenceEquals(old, files.Current));
@@ -51,14 +52,14 @@ public sealed class CertificateChecksTests : IDisposable
     public void Renewal_ByACaThatNodesDoNotTrustYet_IsTakenOnceTheyDo()
     {
         using TlsFiles files = Open(isForPeers: true);
-        using TestCa next = new("next");
-        (TlsPaths used, TlsPaths renewed) = (_ca.Issue("node", "n1"), next.Issue("node", "n1"));
+        using RaftStoreTestCertificates next = new("next");
+        (TlsPaths used, TlsPaths renewed) = (_ca.IssueFiles("node", "n1"), next.IssueFiles("node", "n1"));
         File.Copy(renewed.Certificate, used.Certificate, overwrite: true);
         File.Copy(renewed.Key, used.Key, overwrite: true);
 
         files.Reload();
         Assert.Contains("--peer-tls-ca", _log.Lines.Last(), StringComparison.Ordinal);
-        File.AppendAllText(_ca.CaPath, "\n" + File.ReadAllText(next.CaPath));
+        File.AppendAllText(_ca.CaFile, "\n" + File.ReadAllText(next.CaFile));
         files.Reload();
 
         Assert.Equal("next", files.Current.Certificate.TargetCertificate.GetNameInfo(X509NameType.SimpleName, forIssuer: true));
@@ -68,9 +69,9 @@ public sealed class CertificateChecksTests : IDisposable
     [Fact]
     public void Renewal_WithoutItsChain_IsRefused()
     {
-        using TestCa first = new("first", _ca), second = new("second", _ca);
-        (TlsPaths used, TlsPaths renewed) = (first.Issue("node", "n1.store.test") with { Authorities = null }, second.Issue("node", "n1.store.test"));
-        File.AppendAllText(used.Certificate, "\n" + File.ReadAllText(first.CaPath));
+        using RaftStoreTestCertificates first = new("first", _ca), second = new("second", _ca);
+        (TlsPaths used, TlsPaths renewed) = (first.IssueFiles("node", "n1.store.test") with { Authorities = null }, second.IssueFiles("node", "n1.store.test"));
+        File.AppendAllText(used.Certificate, "\n" + File.ReadAllText(first.CaFile));
         using TlsFiles files = new(used, "clients", (next, current) => CertificateChecks.ForClients(next, current, Node), _log);
         File.Copy(renewed.Certificate, used.Certificate, overwrite: true);
         File.Copy(renewed.Key, used.Key, overwrite: true);
@@ -104,9 +105,9 @@ public sealed class CertificateChecksTests : IDisposable
     public void Renewal_ByANewIntermediate_NeedsAValidChain(int days, bool hasChain, string logged)
     {
         using TlsFiles files = Open(isForPeers: false);
-        using TestCa issuing = new("issuing", _ca, days);
-        (TlsPaths used, TlsPaths renewed) = (_ca.Issue("node", "n1.store.test"), issuing.Issue("node", "n1.store.test"));
-        File.WriteAllText(used.Certificate, $"{File.ReadAllText(renewed.Certificate)}\n{(hasChain ? File.ReadAllText(issuing.CaPath) : "")}");
+        using RaftStoreTestCertificates issuing = new("issuing", _ca, days);
+        (TlsPaths used, TlsPaths renewed) = (_ca.IssueFiles("node", "n1.store.test"), issuing.IssueFiles("node", "n1.store.test"));
+        File.WriteAllText(used.Certificate, $"{File.ReadAllText(renewed.Certificate)}\n{(hasChain ? File.ReadAllText(issuing.CaFile) : "")}");
         File.Copy(renewed.Key, used.Key, overwrite: true);
 
         files.Reload();
@@ -121,7 +122,7 @@ public sealed class CertificateChecksTests : IDisposable
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using X509Certificate2 made = new CertificateRequest("CN=n1", key, HashAlgorithmName.SHA1)
             .Create(new X500DistinguishedName("CN=old"), new Sha1Signer(key), DateTime.Now, DateTime.Now.AddDays(1), [1]);
-        var read = TlsCredentials.Read(made.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem(), File.ReadAllText(_ca.CaPath));
+        var read = TlsCredentials.Read(made.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem(), File.ReadAllText(_ca.CaFile));
 
         Assert.All([CertificateChecks.ForPeers(read, Node), CertificateChecks.ForClients(read, current: null, Node)],
             faults => Assert.Contains(faults, fault => fault.Contains("SHA-256", StringComparison.Ordinal)));
@@ -130,9 +131,9 @@ public sealed class CertificateChecksTests : IDisposable
     [Fact]
     public void Files_Unusable_AreNamedWithTheReason()
     {
-        TlsPaths paths = _ca.Issue("node", "n1");
-        File.WriteAllText(_ca.CaPath, "");
-        Assert.Contains(_ca.CaPath, Error(), StringComparison.Ordinal);
+        TlsPaths paths = _ca.IssueFiles("node", "n1");
+        File.WriteAllText(_ca.CaFile, "");
+        Assert.Contains(_ca.CaFile, Error(), StringComparison.Ordinal);
 
         using var key = ECDsa.Create();
         File.WriteAllText(paths.Key, key.ExportEncryptedPkcs8PrivateKeyPem("secret", new(PbeEncryptionAlgorithm.Aes128Cbc, HashAlgorithmName.SHA256, 1)));
@@ -141,7 +142,7 @@ public sealed class CertificateChecksTests : IDisposable
         string Error() => Assert.Throws<SettingsException>(() => new TlsFiles(paths, "test", (_, _) => [], _log)).Message;
     }
 
-    private TlsFiles Open(bool isForPeers) => new(_ca.Issue("node", "n1.store.test"), "test",
+    private TlsFiles Open(bool isForPeers) => new(_ca.IssueFiles("node", "n1.store.test"), "test",
         (next, current) => isForPeers ? CertificateChecks.ForPeers(next, Node) : CertificateChecks.ForClients(next, current, Node), _log);
 
     /// <summary>.NET's own signers refuse SHA-1.</summary>

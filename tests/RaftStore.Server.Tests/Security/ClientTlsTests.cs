@@ -11,13 +11,14 @@ using RaftStore.Cluster.Tls;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Status;
+using RaftStore.Testing;
 
 namespace RaftStore.Server.Tests.Security;
 
 /// <summary>TLS for clients, on the program's own server.</summary>
 public sealed class ClientTlsTests : IDisposable
 {
-    private readonly TestCa _ca = new();
+    private readonly RaftStoreTestCertificates _ca = new("test", days: 730);
     private readonly LineLogger _log = new();
 
     public void Dispose() => _ca.Dispose();
@@ -27,7 +28,7 @@ public sealed class ClientTlsTests : IDisposable
     [InlineData("2.0")]
     public async Task Request_OverTls_GetsAResponse(string version)
     {
-        await using TestServer server = Start(_ca.Issue("server", "localhost"));
+        await using TestServer server = Start(_ca.IssueFiles("server", "localhost"));
         using HttpClient client = Client(server);
 
         using HttpResponseMessage response = await client.SendAsync(new HttpRequestMessage(HttpMethod.Get, "/livez")
@@ -42,13 +43,13 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public async Task Certificate_Replaced_IsUsedWithoutARestart()
     {
-        TlsPaths paths = _ca.Issue("server", "localhost");
+        TlsPaths paths = _ca.IssueFiles("server", "localhost");
         await using TestServer server = Start(paths);
         string first = await SerialAsync(server);
 
         await File.WriteAllTextAsync(paths.Certificate, "not a certificate");
         Assert.Equal(first, await SerialAsync(server));
-        _ca.Issue("server", "localhost");
+        _ca.IssueFiles("server", "localhost");
 
         await TestServer.UntilAsync(async () => await SerialAsync(server) != first, "the new certificate is used");
     }
@@ -57,11 +58,11 @@ public sealed class ClientTlsTests : IDisposable
     public async Task ClientCertificate_Required_MustBeOfTheCa()
     {
         await using TestServer server = Start(
-            _ca.Issue("server", "localhost"), ("tls-client-ca", _ca.CaPath), ("tls-client-auth", "required"));
-        using TestCa foreign = new();
-        using HttpClient known = Client(server, _ca.Issue("me", "me"));
-        using HttpClient unknown = Client(server, foreign.Issue("me", "me"));
-        using HttpClient expired = Client(server, _ca.Issue("old", "me", isExpired: true));
+            _ca.IssueFiles("server", "localhost"), ("tls-client-ca", _ca.CaFile), ("tls-client-auth", "required"));
+        using RaftStoreTestCertificates foreign = new("test");
+        using HttpClient known = Client(server, _ca.IssueFiles("me", "me"));
+        using HttpClient unknown = Client(server, foreign.IssueFiles("me", "me"));
+        using HttpClient expired = Client(server, _ca.IssueFiles("old", "me", isExpired: true));
         using HttpClient nobody = Client(server);
 
         Assert.Equal(HttpStatusCode.OK, (await known.GetAsync("/livez")).StatusCode);
@@ -81,14 +82,16 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public async Task ClientCertificate_OfAnIntermediateCa_IsAcceptedOnEveryConnectionToTheProgram()
     {
-        using TestCa intermediate = new("intermediate", _ca);
-        (TlsPaths node, TlsPaths own) = (_ca.Issue("server", "localhost"), intermediate.Issue("me", "me"));
+        using RaftStoreTestCertificates intermediate = new("intermediate", _ca);
+        (TlsPaths node, TlsPaths own) = (_ca.IssueFiles("server", "localhost"), intermediate.IssueFiles("me", "me"));
         var chain = SslStreamCertificateContext.Create(
-            X509Certificate2.CreateFromPemFile(own.Certificate, own.Key), [X509CertificateLoader.LoadCertificateFromFile(intermediate.CaPath)], offline: true);
+            X509Certificate2.CreateFromPemFile(own.Certificate, own.Key), [X509CertificateLoader.LoadCertificateFromFile(intermediate.CaFile)], offline: true);
         int port = Ports.Next();
-        using RaftStoreProcess program = RaftStoreProcess.Start(
-            "--data", _ca.CaPath + ".data", "--listen", $"https://127.0.0.1:{port}", "--peer-listen", $"127.0.0.1:{Ports.Next()}",
-            "--tls-cert", node.Certificate, "--tls-key", node.Key, "--tls-client-ca", _ca.CaPath, "--tls-client-auth", "required");
+        using ServerProcess program = ServerProcess.Start(
+        [
+            "--data", _ca.CaFile + ".data", "--listen", $"https://127.0.0.1:{port}", "--peer-listen", $"127.0.0.1:{Ports.Next()}",
+            "--tls-cert", node.Certificate, "--tls-key", node.Key, "--tls-client-ca", _ca.CaFile, "--tls-client-auth", "required",
+        ]);
         await program.PrintsAsync("Serving clients");
 
         foreach (SslProtocols protocol in new[] { SslProtocols.Tls12, SslProtocols.Tls12, SslProtocols.Tls13, SslProtocols.Tls13 })
@@ -104,16 +107,16 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public async Task Ca_Removed_EndsOnlyItsOwnClientsStreams()
     {
-        using TestCa old = new("old");
-        await File.AppendAllTextAsync(old.CaPath, "\n" + await File.ReadAllTextAsync(_ca.CaPath));
-        await using TestServer server = Start(_ca.Issue("server", "localhost"), ("tls-client-ca", old.CaPath), ("request-timeout", "5s"));
-        using HttpClient leaving = Client(server, old.Issue("me", "me"));
-        using HttpClient staying = Client(server, _ca.Issue("me", "me"));
+        using RaftStoreTestCertificates old = new("old");
+        await File.AppendAllTextAsync(old.CaFile, "\n" + await File.ReadAllTextAsync(_ca.CaFile));
+        await using TestServer server = Start(_ca.IssueFiles("server", "localhost"), ("tls-client-ca", old.CaFile), ("request-timeout", "5s"));
+        using HttpClient leaving = Client(server, old.IssueFiles("me", "me"));
+        using HttpClient staying = Client(server, _ca.IssueFiles("me", "me"));
         await TestServer.UntilAsync(async () => (await staying.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
         using StreamReader ended = new(await leaving.GetStreamAsync("/v1/watch?key=k"));
         using StreamReader open = new(await staying.GetStreamAsync("/v1/watch?key=k"));
 
-        File.Copy(_ca.CaPath, old.CaPath, overwrite: true);
+        File.Copy(_ca.CaFile, old.CaFile, overwrite: true);
 
         await Assert.ThrowsAnyAsync<IOException>(() => ended.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(2)));
         await Assert.ThrowsAnyAsync<HttpRequestException>(() => leaving.GetStringAsync("/livez"));
@@ -127,7 +130,7 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public async Task Hello_OfAClientThatHasLeft_IsNotAnswered()
     {
-        await using TestServer server = Start(_ca.Issue("server", "localhost"));
+        await using TestServer server = Start(_ca.IssueFiles("server", "localhost"));
         NodeService node = server.Services.GetRequiredService<NodeService>();
         ClientTls tls = new(node.ClientCertificates!, node, server.Services.GetRequiredService<ServerSettings>(), _log);
         await using DefaultConnectionContext connection = new();
@@ -141,7 +144,7 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public async Task Http2_FloodOfPings_IsClosed()
     {
-        await using TestServer server = Start(_ca.Issue("server", "localhost"));
+        await using TestServer server = Start(_ca.IssueFiles("server", "localhost"));
         using TcpClient connection = new("127.0.0.1", server.BaseAddress.Port);
         await using SslStream tls = new(connection.GetStream());
         await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
@@ -157,11 +160,12 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public async Task ClientCertificate_NamesAUrlForItsIssuer_IsRefusedWithoutFetchingIt()
     {
-        await using TestServer server = Start(_ca.Issue("server", "localhost"), ("tls-client-ca", _ca.CaPath));
+        await using TestServer server = Start(_ca.IssueFiles("server", "localhost"), ("tls-client-ca", _ca.CaFile));
         using TcpListener trap = new(IPAddress.Loopback, 0);
         trap.Start();
-        using TestCa foreign = new("foreign");
-        using HttpClient untrusted = Client(server, foreign.Issue("me", "me", issuerUrl: $"http://{trap.LocalEndpoint}/"));
+        using RaftStoreTestCertificates foreign = new("foreign");
+        X509AuthorityInformationAccessExtension issuerUrl = new(ocspUris: null, [$"http://{trap.LocalEndpoint}/"]);
+        using HttpClient untrusted = Client(server, foreign.IssueFiles("me", "me", extensions: [issuerUrl]));
 
         await Assert.ThrowsAnyAsync<HttpRequestException>(() => untrusted.GetStringAsync("/livez"));
 
@@ -171,10 +175,10 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public void Certificate_ReplacedByAnExpiredOne_Stays()
     {
-        using TlsFiles files = new(_ca.Issue("server", "localhost"), "clients", (_, _) => [], NullLogger.Instance);
+        using TlsFiles files = new(_ca.IssueFiles("server", "localhost"), "clients", (_, _) => [], NullLogger.Instance);
         TlsCredentials valid = files.Current;
 
-        _ca.Issue("server", "localhost", isExpired: true);
+        _ca.IssueFiles("server", "localhost", isExpired: true);
         files.Reload();
 
         Assert.Same(valid, files.Current);
@@ -183,7 +187,7 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public async Task Status_ShowsWhenTheCertificateExpires()
     {
-        await using TestServer server = Start(_ca.Issue("server", "localhost"));
+        await using TestServer server = Start(_ca.IssueFiles("server", "localhost"));
         using HttpClient client = Client(server);
         await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
 
@@ -196,9 +200,9 @@ public sealed class ClientTlsTests : IDisposable
     [Fact]
     public async Task StatusAndMetrics_CaExpiresFirst_ShowIt()
     {
-        using TestCa intermediate = new("intermediate", _ca, days: 5);
-        TlsPaths paths = intermediate.Issue("server", "localhost");
-        await File.AppendAllTextAsync(paths.Certificate, "\n" + await File.ReadAllTextAsync(intermediate.CaPath));
+        using RaftStoreTestCertificates intermediate = new("intermediate", _ca, days: 5);
+        TlsPaths paths = intermediate.IssueFiles("server", "localhost");
+        await File.AppendAllTextAsync(paths.Certificate, "\n" + await File.ReadAllTextAsync(intermediate.CaFile));
         await using TestServer server = Start(paths);
         using HttpClient client = Client(server);
         await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
@@ -216,9 +220,9 @@ public sealed class ClientTlsTests : IDisposable
     [InlineData("short", 5)]
     public void CaNotAfter_AnotherTrustedCaExpires_CountsOnlyIfNoneRemains(string trusted, int days)
     {
-        using TestCa other = new("other", days: 5);
-        TlsPaths paths = _ca.Issue("server", "localhost");
-        string caBundle = string.Join('\n', trusted.Split(' ').Select(name => File.ReadAllText((name == "own" ? _ca : other).CaPath)));
+        using RaftStoreTestCertificates other = new("other", days: 5);
+        TlsPaths paths = _ca.IssueFiles("server", "localhost");
+        string caBundle = string.Join('\n', trusted.Split(' ').Select(name => File.ReadAllText((name == "own" ? _ca : other).CaFile)));
 
         TlsCredentials read = TlsCredentials.Read(File.ReadAllText(paths.Certificate), File.ReadAllText(paths.Key), caBundle);
 

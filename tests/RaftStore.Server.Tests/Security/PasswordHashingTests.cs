@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.AspNetCore.Identity;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Time.Testing;
 using RaftStore.Kv.Auth;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Auth;
@@ -16,7 +17,7 @@ public sealed class PasswordHashingTests : IDisposable
     private readonly LineLogger _log = new();
     private readonly PasswordHashing _passwords;
 
-    public PasswordHashingTests() => _passwords = new(new Logger<PasswordHashing>(_log), new ManualTime(), _hasher);
+    public PasswordHashingTests() => _passwords = new(new Logger<PasswordHashing>(_log), new FakeTimeProvider(), _hasher);
 
     public void Dispose()
     {

@@ -6,13 +6,14 @@ using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Server.Tests.Hosting;
 using RaftStore.Server.Tests.Transport;
+using RaftStore.Testing;
 
 namespace RaftStore.Server.Tests.Security;
 
 /// <summary>TLS between nodes.</summary>
 public sealed class PeerTlsTests : IDisposable
 {
-    private readonly TestCa _ca = new();
+    private readonly RaftStoreTestCertificates _ca = new("test");
 
     public void Dispose() => _ca.Dispose();
 
@@ -40,13 +41,13 @@ public sealed class PeerTlsTests : IDisposable
     public void Node_WithAnothersCertificate_GetsNowhere() => AssertApart(Of("n1"), Of("n3"));
 
     [Fact]
-    public void Node_WithAnExpiredCertificate_GetsNowhere() => AssertApart(Of("n1"), _ca.Files("n2", NullLogger.Instance, isExpired: true));
+    public void Node_WithAnExpiredCertificate_GetsNowhere() => AssertApart(Of("n1"), Load(_ca.IssueFiles("n2", "n2", isExpired: true)));
 
     [Fact]
     public void Node_OfAnotherCa_GetsNowhere()
     {
-        using TestCa foreign = new();
-        AssertApart(Of("n1"), foreign.Files("n2", NullLogger.Instance));
+        using RaftStoreTestCertificates foreign = new("test");
+        AssertApart(Of("n1"), Load(foreign.IssueFiles("n2", "n2")));
     }
 
     [Fact]
@@ -59,7 +60,7 @@ public sealed class PeerTlsTests : IDisposable
         await using HostCluster cluster = new(nodes: 2);
         foreach (string name in cluster.Names)
         {
-            await cluster.StartAsync(cluster.SettingsOf(name) with { PeerTls = _ca.Issue(name, "127.0.0.1") });
+            await cluster.StartAsync(cluster.SettingsOf(name) with { PeerTls = _ca.IssueFiles(name, "127.0.0.1") });
         }
 
         cluster.AwaitLeader();
@@ -72,16 +73,16 @@ public sealed class PeerTlsTests : IDisposable
     [InlineData(true)]
     public void Nodes_TrustAnIntermediateWithoutItsRoot_MeetOnlyWhomItHasSigned(bool isNamesake)
     {
-        using TestCa intermediate = new("issuing", _ca), namesake = new("issuing", _ca);
-        TlsPaths second = (isNamesake ? namesake : intermediate).Issue("n2", "n2") with { Authorities = intermediate.CaPath };
-        TlsFiles other = new(second, "nodes", (_, _) => [], NullLogger.Instance);
+        using RaftStoreTestCertificates intermediate = new("issuing", _ca), namesake = new("issuing", _ca);
+        TlsPaths second = (isNamesake ? namesake : intermediate).IssueFiles("n2", "n2") with { Authorities = intermediate.CaFile };
+        TlsFiles other = Load(second);
         if (isNamesake)
         {
-            AssertApart(intermediate.Files("n1", NullLogger.Instance), other);
+            AssertApart(Load(intermediate.IssueFiles("n1", "n1")), other);
             return;
         }
 
-        (PeerNodeHarness one, PeerNodeHarness two) = Pair(intermediate.Files("n1", NullLogger.Instance), other);
+        (PeerNodeHarness one, PeerNodeHarness two) = Pair(Load(intermediate.IssueFiles("n1", "n1")), other);
         using (one)
         using (two)
         {
@@ -116,14 +117,14 @@ public sealed class PeerTlsTests : IDisposable
     [Fact]
     public void Ca_Removed_EndsOpenConnections()
     {
-        using TestCa next = new("next");
+        using RaftStoreTestCertificates next = new("next");
         (PeerNodeHarness one, PeerNodeHarness two) = Pair(Of("n1"), Of("n2"));
         using (one)
         using (two)
         {
             Eventually.True(() => one.CountEvents("connected") >= 3 && two.CountEvents("connected") >= 3, "every channel is connected");
 
-            File.Copy(next.CaPath, _ca.CaPath, overwrite: true);
+            File.Copy(next.CaFile, _ca.CaFile, overwrite: true);
 
             Eventually.True(() => one.CountEvents("lost") >= 3 && two.CountEvents("lost") >= 3, "every channel is closed");
         }
@@ -215,5 +216,7 @@ public sealed class PeerTlsTests : IDisposable
         }
     }
 
-    private TlsFiles Of(string host) => _ca.Files(host, NullLogger.Instance);
+    private static TlsFiles Load(TlsPaths paths) => new(paths, "nodes", (_, _) => [], NullLogger.Instance);
+
+    private TlsFiles Of(string host) => Load(_ca.IssueFiles(host, host));
 }

@@ -1,14 +1,15 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftStore.Cluster.Tls;
 using RaftStore.Node;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Tests.Security;
+using RaftStore.Testing;
 
 namespace RaftStore.Server.Tests.Transport;
 
 /// <summary>The evidence that the transport gives of a peer's death.</summary>
 public sealed class DeadPeerTests : IDisposable
 {
-    private readonly TestCa _ca = new();
+    private readonly RaftStoreTestCertificates _ca = new();
     private readonly Configuration _members = PeerNodeHarness.Members(2);
     private readonly List<PeerNodeHarness> _nodes = [];
 
@@ -76,7 +77,7 @@ public sealed class DeadPeerTests : IDisposable
     private PeerNodeHarness Start(uint id, bool hasTls)
     {
         PeerNodeHarness node = PeerNodeHarness.Listen(_members, id, addressOf: member => $"127.0.0.1:{PortOf(member)}",
-            certificates: hasTls ? _ca.Files($"n{id}", NullLogger.Instance) : null);
+            certificates: hasTls ? new TlsFiles(_ca.IssueFiles($"n{id}", $"n{id}"), "nodes", (_, _) => [], NullLogger.Instance) : null);
         lock (_nodes)
         {
             _nodes.Add(node);

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
@@ -13,7 +14,7 @@ public sealed class DuplicateGuardTests : IDisposable
     private static readonly PeerProcess First = new(1, "a:1");
     private static readonly PeerProcess Second = new(2, "b:1");
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly LineLogger _log = new();
     private readonly DuplicateGuard _guard;
     private Func<PeerProcess?> _respond = () => First;

@@ -17,7 +17,7 @@ internal sealed class SimulatedDirectory
         for (int start = 0; start < path.Length;)
         {
             int end = path.IndexOf('/', start) is >= 0 and int slash ? slash : path.Length;
-            if (end > start)
+            if (path.AsSpan(start..end) is not ("" or "."))
             {
                 SimulatedDirectory? directory = named as SimulatedDirectory;
                 named = (durable ? directory?.DurableNames : directory?.Names)?.GetValueOrDefault(path[start..end]);

@@ -12,9 +12,8 @@ public sealed class SimulatedPowerCutException : Exception
 /// <see cref="IFileSystem.SyncDirectory"/> makes file names durable. At a power cut, each unsynced sector and each unsynced name change randomly survives or is
 /// lost. A sector of 512 bytes is atomic. A failed sync behaves as on Linux: see <see cref="SimulatedFile.FailSync"/> and
 /// <see cref="SyncDirectory"/>.</summary>
-public sealed class SimulatedDisk : IFileSystem
+public class SimulatedDisk : IFileSystem
 {
-    private readonly RandomStream _random;
     private readonly HashSet<SimulatedFile> _locks = [];
     private readonly List<DirectoryEntryChange> _pendingNames = [];
     private SimulatedDirectory _root = new();
@@ -24,7 +23,7 @@ public sealed class SimulatedDisk : IFileSystem
     private long _errorsLeft;
 
     /// <summary>An empty disk.</summary>
-    public SimulatedDisk(RandomStream random) => _random = random;
+    public SimulatedDisk(RandomStream random) => Random = random;
 
     private const int IoError = 5;
     internal const int NoSuchFile = 2;
@@ -32,6 +31,12 @@ public sealed class SimulatedDisk : IFileSystem
     private const int IsADirectory = 21;
     private const int NotEmpty = 39;
     private const int NoSpace = 28;
+
+    /// <summary>Decides what survives a power cut or a failed sync.</summary>
+    protected RandomStream Random { get; set; }
+
+    /// <summary>Whether a failed sync may at once drop the sectors that it did not write from the page cache.</summary>
+    protected bool EvictsAtFailedSync { get; init; } = true;
 
     /// <summary>The number of operations so far that changed or synced something.</summary>
     public long Operations { get; private set; }
@@ -78,7 +83,7 @@ public sealed class SimulatedDisk : IFileSystem
         List<SimulatedFile> files = AllFiles();
         foreach (DirectoryEntryChange change in _pendingNames)
         {
-            if (_random.OneIn(2))
+            if (Random.OneIn(2))
             {
                 change.Keep();
             }
@@ -87,7 +92,7 @@ public sealed class SimulatedDisk : IFileSystem
         _pendingNames.Clear();
         foreach (SimulatedFile file in files)
         {
-            SectorsLost += file.PowerCut(_random);
+            SectorsLost += file.PowerCut(Random);
         }
 
         _root.Forget();
@@ -168,10 +173,10 @@ public sealed class SimulatedDisk : IFileSystem
         object? named = Find(path);
         if (mode != FileOpenMode.CreateNew)
         {
-            return named is SimulatedFile file ? new SimulatedHandle(this, path, file) : throw Failure("open", path, NoSuchFile, "no such file");
+            return named is SimulatedFile file ? new SimulatedHandle(this, path, file, mode) : throw Failure("open", path, NoSuchFile, "no such file");
         }
 
-        return named is null ? new SimulatedHandle(this, path, Create(path)) : throw Failure("open", path, FileExistsAlready, "the file exists");
+        return named is null ? new SimulatedHandle(this, path, Create(path), mode) : throw Failure("open", path, FileExistsAlready, "the file exists");
     }
 
     /// <inheritdoc/>
@@ -288,7 +293,7 @@ public sealed class SimulatedDisk : IFileSystem
         catch (StorageIoException)
         {
             DurableVersion++;
-            file.FailSync(_random);
+            file.FailSync(Random, EvictsAtFailedSync);
             throw;
         }
 
@@ -296,8 +301,13 @@ public sealed class SimulatedDisk : IFileSystem
         file.Sync();
     }
 
+    /// <summary>Runs before each operation that changes or syncs something. An override may throw in its place.</summary>
+    internal virtual void BeforeOperation(string name, string path, long offsetBytes, int lengthBytes)
+    {
+    }
+
     /// <summary>Counts a disk operation, and throws if an error or a power cut is scheduled for it.</summary>
-    internal void Operation(string name, string path, long offsetBytes = -1)
+    internal void Count(string name, string path, long offsetBytes)
     {
         Operations++;
         if (HasGivenUp)
@@ -338,6 +348,12 @@ public sealed class SimulatedDisk : IFileSystem
 
     private static StorageIoException Failure(string operation, string path, int errno, string reason) => new(operation, path, -1, errno, reason);
 
+    private void Operation(string name, string path)
+    {
+        BeforeOperation(name, path, offsetBytes: -1, lengthBytes: 0);
+        Count(name, path, offsetBytes: -1);
+    }
+
     private object? Find(string path) => _root.Find(path, durable: false);
 
     private SimulatedDirectory DirectoryAt(string path, string wanted) => Find(path) as SimulatedDirectory
@@ -361,7 +377,7 @@ public sealed class SimulatedDisk : IFileSystem
     }
 
     // A file may have two names, or no durable name yet. Each file is visited once, in an order that depends only on names.
-    private List<SimulatedFile> AllFiles() => [.. _root.AllFiles(durable: true).Concat(_root.AllFiles(durable: false)).Distinct()];
+    private protected List<SimulatedFile> AllFiles() => [.. _root.AllFiles(durable: true).Concat(_root.AllFiles(durable: false)).Distinct()];
 
     private sealed class FileLock(SimulatedDisk disk, SimulatedFile file) : IDisposable
     {

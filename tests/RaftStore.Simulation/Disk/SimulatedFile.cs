@@ -98,7 +98,7 @@ internal sealed class SimulatedFile
 
     /// <summary>Simulates a failed sync on Linux: a random subset of the dirty sectors becomes durable, but all are marked clean. The unwritten sectors stay
     /// readable until they are evicted from the page cache. Later syncs skip the unwritten sectors, so a power cut loses them.</summary>
-    public void FailSync(RandomStream random)
+    public void FailSync(RandomStream random, bool mayEvict = true)
     {
         foreach (int sector in TakeDirty())
         {
@@ -107,11 +107,23 @@ internal sealed class SimulatedFile
                 case 0 or 1:
                     MakeDurable(sector);
                     break;
-                case 2:
+                case 2 when mayEvict:
                     _seen[sector] = _durable[sector];
                     break;
                 default:
                     break;
+            }
+        }
+    }
+
+    /// <summary>Drops the clean sectors from the page cache. Programs then see what a failed sync has left on the disk.</summary>
+    public void EvictCleanSectors()
+    {
+        for (int sector = 0; sector < _seen.Length; sector++)
+        {
+            if (!IsDirty(sector))
+            {
+                _seen[sector] = _durable[sector];
             }
         }
     }

@@ -1,25 +1,32 @@
 namespace RaftStore.Simulation.Disk;
 
 /// <summary>A simulated file that a program has open.</summary>
-internal sealed class SimulatedHandle(SimulatedDisk disk, string path, SimulatedFile file) : IFile
+internal sealed class SimulatedHandle(SimulatedDisk disk, string path, SimulatedFile file, FileOpenMode mode) : IFile
 {
-    public long LengthBytes => file.LengthBytes;
+    private bool _isClosed;
 
-    public int Read(long offsetBytes, Span<byte> target) => file.Read(offsetBytes, target);
+    public long LengthBytes => OpenFile.LengthBytes;
+
+    private SimulatedFile OpenFile => _isClosed ? throw new ObjectDisposedException(path) : file;
+
+    public int Read(long offsetBytes, Span<byte> target) => OpenFile.Read(offsetBytes, target);
 
     public void Write(long offsetBytes, ReadOnlySpan<byte> source)
     {
-        disk.CheckSpace("pwrite", path, offsetBytes + source.Length - file.LengthBytes);
+        if (mode == FileOpenMode.Read)
+        {
+            throw new InvalidOperationException($"{path} was opened to be read.");
+        }
 
-        // Write the data first, because disk.Operation may simulate a power cut. If the power is cut during this write, a random part of the data should
-        // survive.
+        disk.BeforeOperation("pwrite", path, offsetBytes, source.Length);
+        disk.CheckSpace("pwrite", path, offsetBytes + source.Length - LengthBytes);
+
+        // Write the data first, because disk.Count may simulate a power cut. If the power is cut during this write, a random part of the data should survive.
         file.Write(offsetBytes, source);
-        disk.Operation("pwrite", path, offsetBytes);
+        disk.Count("pwrite", path, offsetBytes);
     }
 
-    public void DataSync() => disk.Sync(file, path);
+    public void DataSync() => disk.Sync(OpenFile, path);
 
-    public void Dispose()
-    {
-    }
+    public void Dispose() => _isClosed = true;
 }

@@ -53,6 +53,9 @@ public sealed class ServerProcess : IRunningProgram
         return new ServerProcess(Process.Start(start)!);
     }
 
+    public Task PrintsAsync(string text) =>
+        Eventually.HoldsAsync($"'{text}' is printed", () => Task.FromResult(Output.Contains(text, StringComparison.Ordinal)), () => Output);
+
     public void Signal(int signal) => Signals.Send(_process.Id, signal);
 
     public void Terminate() => Signal(Signals.Terminate);

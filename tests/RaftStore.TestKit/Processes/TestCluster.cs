@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftStore.Testing;
 
 namespace RaftStore.TestKit.Processes;
 
@@ -24,8 +25,14 @@ public sealed class TestCluster : IDisposable
     {
         Launcher = launcher;
         Directory = System.IO.Directory.CreateTempSubdirectory("raftstore-test-").FullName;
-        Certificate = isSecured ? new RootCertificate(Path.Combine(Directory, "root.pem")) : null;
-        ExtraArguments = Certificate is { Path: var pem } ? [.. extraArguments, "--tls-cert", pem, "--tls-key", pem, "--tls-client-ca", pem] : extraArguments;
+        ExtraArguments = extraArguments;
+        if (isSecured)
+        {
+            Certificates = new RaftStoreTestCertificates();
+            ExtraArguments =
+                [.. extraArguments, "--tls-cert", Certificates.NodeFile, "--tls-key", Certificates.NodeFile, "--tls-client-ca", Certificates.CaFile];
+        }
+
         Nodes = [.. Enumerable.Range(1, size).Select(number => new TestNode(this, $"n{number}"))];
         _initialMembers = Nodes;
     }
@@ -33,11 +40,11 @@ public sealed class TestCluster : IDisposable
     /// <summary>Server flags for tests that need one leader throughout, even on a machine that stalls for seconds.</summary>
     public static string[] LongTimeouts => ["--election-timeout-min", "6s", "--election-timeout-max", "7s", "--request-timeout", "14s"];
 
-    /// <summary>The certificate of a cluster from <see cref="StartSecuredAsync"/>; otherwise null.</summary>
-    public RootCertificate? Certificate { get; }
+    /// <summary>The CA of a cluster from <see cref="StartSecuredAsync"/>; otherwise null.</summary>
+    public RaftStoreTestCertificates? Certificates { get; }
 
     /// <summary>The part of a connection string that makes a client the user root of a secured cluster.</summary>
-    public string RootLogin => $"CaFile={Certificate!.Path};User=root;Password=secret";
+    public string RootLogin => $"CaFile={Certificates!.CaFile};User=root;Password=secret";
 
     public ILauncher Launcher { get; }
 
@@ -75,7 +82,7 @@ public sealed class TestCluster : IDisposable
             }
 
             await cluster.AllReadyAsync();
-            if (cluster.Certificate is not null)
+            if (cluster.Certificates is not null)
             {
                 NodeClient http = cluster.Nodes[0].Http;
                 await cluster.HoldsAsync("authentication is on", async () =>
@@ -240,6 +247,7 @@ public sealed class TestCluster : IDisposable
             node.Dispose();
         }
 
+        Certificates?.Dispose();
         System.IO.Directory.Delete(Directory, recursive: true);
     }
 

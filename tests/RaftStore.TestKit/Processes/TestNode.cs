@@ -16,7 +16,7 @@ public sealed class TestNode : IDisposable
         ClientPort = Ports.Next();
         PeerPort = Ports.Next();
         DataPath = Path.Combine(cluster.Directory, name);
-        Http = new NodeClient(ClientAddress, cluster.Certificate?.ClientOptions());
+        Http = new NodeClient(ClientAddress, cluster.Certificates?.ClientOptions("root"));
     }
 
     public string Name { get; }
@@ -61,7 +61,7 @@ public sealed class TestNode : IDisposable
             .. (PeerAdvertise is null ? (string[])[] : ["--peer-advertise", PeerAdvertise]), .. _cluster.ExtraArguments,
     ];
 
-    private string Scheme => _cluster.Certificate is null ? "http" : "https";
+    private string Scheme => _cluster.Certificates is null ? "http" : "https";
 
     /// <summary>Starts it with the cluster's launcher. With a runner or a <see cref="DllPath"/>, it always gets a process.</summary>
     /// <param name="runner">A program that runs the server; see <see cref="ServerProcess.Start"/>.</param>

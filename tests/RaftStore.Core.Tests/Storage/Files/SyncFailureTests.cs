@@ -1,7 +1,7 @@
-using System.Globalization;
 using RaftStore.Raft;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Wal;
+using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Storage.Tests;
 
@@ -20,10 +20,10 @@ public sealed class SyncFailureTests : IDisposable
     }
 
     [Fact]
-    public void FDataSync_AnyFailure_IsReported()
+    public async Task FDataSync_AnyFailure_IsReported()
     {
         Requires.Strace();
-        int undisturbed = Acknowledged(Run("inject=none"), out bool hasFailed);
+        int undisturbed = Acknowledged(await RunAsync("inject=none"), out bool hasFailed);
         Assert.False(hasFailed);
         Assert.Equal(SyncProbe.BatchCount, undisturbed);
 
@@ -34,34 +34,34 @@ public sealed class SyncFailureTests : IDisposable
             for (int number = 1; number <= syncs; number += error == "EIO" ? 1 : 6)
             {
                 Dispose();
-                string output = Run($"inject=fdatasync:error={error}:when={number}");
+                string output = await RunAsync($"inject=fdatasync:error={error}:when={number}");
                 int acknowledged = Acknowledged(output, out hasFailed);
                 Assert.True(hasFailed, $"fdatasync {number} failed with {error}, and nobody noticed:\n{output}");
                 Assert.Contains("fdatasync", output, StringComparison.Ordinal);
 
                 // The page cache still has the written data, so a restart may find one batch more than was acknowledged, but never fewer. Once it has
                 // repaired the log, its findings are durable, although no later sync writes what the failed one left.
-                CrashingFileSystem disk = AsLinuxLeavesIt();
+                ScriptedDisk disk = AsLinuxLeavesIt(seed: number);
                 int found = Recovered(disk);
                 Assert.InRange(found, acknowledged, acknowledged + 1);
-                disk.PowerCut(new Random(number));
+                disk.PowerCut(number);
                 Assert.Equal(found, Recovered(disk));
             }
         }
 
         Dispose();
-        Acknowledged(Run($"inject=fdatasync:error=EIO:when={syncs + 1}"), out hasFailed);
+        Acknowledged(await RunAsync($"inject=fdatasync:error=EIO:when={syncs + 1}"), out hasFailed);
         Assert.False(hasFailed, "there are more syncs than were tried");
     }
 
     [Fact]
-    public void FSync_DirectoryFailure_IsReported()
+    public async Task FSync_DirectoryFailure_IsReported()
     {
         Requires.Strace();
         for (int number = 1; number <= 3; number++)
         {
             Dispose();
-            string output = Run($"inject=fsync:error=EIO:when={number}");
+            string output = await RunAsync($"inject=fsync:error=EIO:when={number}");
             Assert.Equal(0, Acknowledged(output, out bool hasFailed));
             Assert.True(hasFailed, output);
             Assert.Contains("fsync of", output, StringComparison.Ordinal);
@@ -69,10 +69,10 @@ public sealed class SyncFailureTests : IDisposable
     }
 
     [Fact]
-    public void SystemCall_Interrupted_IsRepeated()
+    public async Task SystemCall_Interrupted_IsRepeated()
     {
         Requires.Strace();
-        string output = Run("inject=fdatasync:error=EINTR:when=3..6");
+        string output = await RunAsync("inject=fdatasync:error=EINTR:when=3..6");
 
         Assert.Equal(SyncProbe.BatchCount, Acknowledged(output, out bool hasFailed));
         Assert.False(hasFailed);
@@ -85,23 +85,23 @@ public sealed class SyncFailureTests : IDisposable
         return lines.Count(line => line.StartsWith("durable ", StringComparison.Ordinal));
     }
 
-    private string Run(string injection)
+    private async Task<string> RunAsync(string injection)
     {
         Directory.CreateDirectory(_directory);
         string probe = typeof(SyncProbe).Assembly.Location;
         string[] trace = injection == "inject=none" ? [] : ["-e", injection];
-        (int exitCode, string output) = ChildProcess.Run("strace",
+        ProgramResult ran = await ProgramResult.RunAsync("strace",
             ["-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync,fsync", .. trace, "dotnet", probe, "sync-probe", _directory + "/wal"]);
-        Assert.True(exitCode is 0 or 4, string.Create(CultureInfo.InvariantCulture, $"exit code {exitCode}: {output}"));
-        Assert.Equal(exitCode == 4, output.Contains("failed: ", StringComparison.Ordinal));
-        return output;
+        Assert.True(ran.Code is 0 or 4, $"exit code {ran.Code}: {ran.Printed}");
+        Assert.Equal(ran.Code == 4, ran.Printed.Contains("failed: ", StringComparison.Ordinal));
+        return ran.Printed;
     }
 
     /// <summary>Everything written; of that, only the part known to be durable survives a power failure.</summary>
-    private CrashingFileSystem AsLinuxLeavesIt()
+    private ScriptedDisk AsLinuxLeavesIt(int seed)
     {
-        CrashingFileSystem disk = new();
-        disk.CreateDirectory(LogDriver.Directory);
+        ScriptedDisk disk = new();
+        DurableFiles.CreateDirectory(disk, LogDriver.Directory);
         foreach (string path in Directory.GetFiles(_directory + "/wal"))
         {
             disk.SetContent($"{LogDriver.Directory}/{System.IO.Path.GetFileName(path)}", File.ReadAllBytes(path));
@@ -121,13 +121,13 @@ public sealed class SyncFailureTests : IDisposable
             disk.SetContent(segment, [.. written[..end], .. new byte[written.Length - end]]);
             using IFile file = disk.Open(segment, FileOpenMode.ReadWrite);
             file.Write(end, written.AsSpan(end));
-            disk.FailWriteback();
+            disk.FailWriteback(seed);
         }
 
         return disk;
     }
 
-    private static int Recovered(CrashingFileSystem disk)
+    private static int Recovered(ScriptedDisk disk)
     {
         using WriteAheadLog log = WriteAheadLog.Open(disk, LogDriver.Directory, new ClusterId(1), LogDriver.Small, EntryId.Zero, out RecoveredLog recovered);
         return recovered.Batches.Count;

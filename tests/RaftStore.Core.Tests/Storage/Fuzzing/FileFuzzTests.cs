@@ -59,7 +59,7 @@ public sealed class FileFuzzTests
     [Fact]
     public void SnapshotFiles_AnyBytes_AreReadOrRefused()
     {
-        CrashingFileSystem whole = new();
+        ScriptedDisk whole = new();
         SnapshotFile file = SnapshotStoreTests.Write(SnapshotStore.Open(whole, SnapshotStoreTests.Directory, SnapshotStoreTests.Cluster),
             SnapshotStoreTests.Metadata(42), SnapshotStoreTests.Content(500));
         string path = $"{SnapshotStoreTests.Directory}/{file.FileName}";
@@ -68,7 +68,7 @@ public sealed class FileFuzzTests
             [whole.Content(path)],
             bytes =>
             {
-                CrashingFileSystem disk = whole.Clone();
+                ScriptedDisk disk = whole.Clone();
                 disk.SetContent(path, bytes);
                 try
                 {
@@ -111,9 +111,9 @@ public sealed class FileFuzzTests
         Assert.True(places.Count >= 4, string.Join('\n', places));
     }
 
-    private static string Open(CrashingFileSystem whole, string path, byte[] bytes)
+    private static string Open(ScriptedDisk whole, string path, byte[] bytes)
     {
-        CrashingFileSystem disk = whole.Clone();
+        ScriptedDisk disk = whole.Clone();
         disk.SetContent(path, bytes);
         try
         {

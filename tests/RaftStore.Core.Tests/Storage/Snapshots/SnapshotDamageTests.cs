@@ -12,14 +12,14 @@ public sealed class SnapshotDamageTests
 
     internal static SnapshotStore Open(IFileSystem disk) => SnapshotStore.Open(disk, Dir, SnapshotStoreTests.Cluster);
 
-    internal static CrashingFileSystem Holding(long index, byte[] content, out SnapshotFile file)
+    internal static ScriptedDisk Holding(long index, byte[] content, out SnapshotFile file)
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         file = SnapshotStoreTests.Write(Open(disk), SnapshotStoreTests.Metadata(index), content);
         return disk.Clone();
     }
 
-    private static void OpenAndReadAll(CrashingFileSystem disk)
+    private static void OpenAndReadAll(ScriptedDisk disk)
     {
         SnapshotStore store = Open(disk);
         SnapshotStoreTests.Read(store, store.Latest!);
@@ -28,12 +28,12 @@ public sealed class SnapshotDamageTests
     [Fact]
     public void FlippedBit_AnyByte_RefusedWithFileAndOffset()
     {
-        CrashingFileSystem whole = Holding(42, SnapshotStoreTests.Content(500), out SnapshotFile file);
+        ScriptedDisk whole = Holding(42, SnapshotStoreTests.Content(500), out SnapshotFile file);
         string path = $"{Dir}/{file.FileName}";
         byte[] content = whole.Content(path);
         for (int place = 0; place < content.Length; place++)
         {
-            CrashingFileSystem disk = whole.Clone();
+            ScriptedDisk disk = whole.Clone();
             byte[] damaged = [.. content];
             damaged[place] ^= (byte)(1 << (place % 8));
             disk.SetContent(path, damaged);
@@ -46,7 +46,7 @@ public sealed class SnapshotDamageTests
     [Fact]
     public void WrongSha256_WithRightChecksums_IsRefusedInABackup()
     {
-        CrashingFileSystem disk = Holding(42, [1, 2, 3], out SnapshotFile file);
+        ScriptedDisk disk = Holding(42, [1, 2, 3], out SnapshotFile file);
         string path = $"{Dir}/{file.FileName}";
         byte[] content = disk.Content(path);
         SnapshotFormat.EncodeTrailer(content.AsSpan(^SnapshotFormat.TrailerBytes..), blockCount: 1, contentBytes: 3, hash: [1]);
@@ -60,7 +60,7 @@ public sealed class SnapshotDamageTests
     [Fact]
     public void Cut_AnyByte_IsRefused()
     {
-        CrashingFileSystem disk = Holding(42, SnapshotStoreTests.Content(500), out SnapshotFile file);
+        ScriptedDisk disk = Holding(42, SnapshotStoreTests.Content(500), out SnapshotFile file);
         string path = $"{Dir}/{file.FileName}";
         byte[] content = disk.Content(path);
         for (int cut = 0; cut < content.Length; cut++)
@@ -77,7 +77,7 @@ public sealed class SnapshotDamageTests
     public void Blocks_Reordered_AreRefused()
     {
         byte[] block = SnapshotStoreTests.Content(SnapshotFormat.MaxBlockBytes);
-        CrashingFileSystem disk = Holding(42, [.. block, .. block.Select(value => (byte)(value ^ 0xFF))], out SnapshotFile file);
+        ScriptedDisk disk = Holding(42, [.. block, .. block.Select(value => (byte)(value ^ 0xFF))], out SnapshotFile file);
         string path = $"{Dir}/{file.FileName}";
         byte[] content = disk.Content(path);
         int blockBytes = SnapshotFormat.BlockHeaderBytes + SnapshotFormat.MaxBlockBytes;
@@ -94,12 +94,12 @@ public sealed class SnapshotDamageTests
     [Fact]
     public void File_WrongClusterNameOrFormat_RefusedWithReason()
     {
-        CrashingFileSystem disk = Holding(42, [1, 2, 3], out SnapshotFile file);
+        ScriptedDisk disk = Holding(42, [1, 2, 3], out SnapshotFile file);
         string path = $"{Dir}/{file.FileName}";
         Assert.Contains("belongs to cluster", Assert.Throws<DataDirectoryException>(() => SnapshotStore.Open(disk, Dir, new ClusterId(1))).Message,
             StringComparison.Ordinal);
 
-        CrashingFileSystem renamed = disk.Clone();
+        ScriptedDisk renamed = disk.Clone();
         renamed.Rename(path, $"{Dir}/{SnapshotFormat.NameOf(new EntryId(43, 2))}");
         Assert.Contains("its name says otherwise", Assert.Throws<DataDirectoryException>(() => Open(renamed)).Message, StringComparison.Ordinal);
 
@@ -122,9 +122,9 @@ public sealed class SnapshotDamageTests
             crashed = false;
             for (int seed = 0; seed < 8; seed++)
             {
-                CrashingFileSystem disk = Holding(10, old, out _);
+                ScriptedDisk disk = Holding(10, old, out _);
                 bool committed = false;
-                disk.CrashAt = disk.Operations + step;
+                disk.CrashAt(step);
                 try
                 {
                     SnapshotStore store = Open(disk);
@@ -140,7 +140,7 @@ public sealed class SnapshotDamageTests
                     crashed = true;
                 }
 
-                disk.PowerCut(new Random(seed));
+                disk.PowerCut(seed);
                 AssertOldOrNew(disk, old, fresh, committed);
             }
         }
@@ -151,7 +151,7 @@ public sealed class SnapshotDamageTests
     {
         byte[] old = SnapshotStoreTests.Content(3000, 1);
         byte[] fresh = SnapshotStoreTests.Content(5000, 2);
-        CrashingFileSystem senderDisk = Holding(20, fresh, out SnapshotFile sent);
+        ScriptedDisk senderDisk = Holding(20, fresh, out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
         bool crashed = true;
         for (int step = 1; crashed; step++)
@@ -159,9 +159,9 @@ public sealed class SnapshotDamageTests
             crashed = false;
             for (int seed = 0; seed < 8; seed++)
             {
-                CrashingFileSystem disk = Holding(10, old, out _);
+                ScriptedDisk disk = Holding(10, old, out _);
                 bool committed = false;
-                disk.CrashAt = disk.Operations + step;
+                disk.CrashAt(step);
                 try
                 {
                     SnapshotStore store = Open(disk);
@@ -179,7 +179,7 @@ public sealed class SnapshotDamageTests
                     crashed = true;
                 }
 
-                disk.PowerCut(new Random(seed));
+                disk.PowerCut(seed);
                 AssertOldOrNew(disk, old, fresh, committed);
             }
         }
@@ -196,10 +196,9 @@ public sealed class SnapshotDamageTests
         for (int step = 1; failed; step++)
         {
             failed = false;
-            CrashingFileSystem disk = Holding(10, old, out _);
+            ScriptedDisk disk = Holding(10, old, out _);
             SnapshotStore store = Open(disk);
-            disk.FailAt = disk.Operations + step;
-            disk.Errno = errno;
+            disk.FailAt(step, errno);
             bool committed = false;
             try
             {
@@ -221,7 +220,7 @@ public sealed class SnapshotDamageTests
     [Fact]
     public void DeleteOlder_SnapshotInUse_IsKept()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         SnapshotStore store = Open(disk);
         SnapshotFile read = SnapshotStoreTests.Write(store, SnapshotStoreTests.Metadata(1), [1]);
         SnapshotFile sent = SnapshotStoreTests.Write(store, SnapshotStoreTests.Metadata(2), [2]);
@@ -247,7 +246,7 @@ public sealed class SnapshotDamageTests
     [Fact]
     public void Commit_ExistingSnapshot_KeepsFirst()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         SnapshotStore store = Open(disk);
         SnapshotFile first = SnapshotStoreTests.Write(store, SnapshotStoreTests.Metadata(1), [1]);
 
@@ -258,7 +257,7 @@ public sealed class SnapshotDamageTests
     [Fact]
     public void Dispose_NotCommitted_DropsFile()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         SnapshotStore store = Open(disk);
         using (SnapshotFileWriter writer = store.Create(SnapshotStoreTests.Metadata(1)))
         {
@@ -270,7 +269,7 @@ public sealed class SnapshotDamageTests
         Assert.Empty(disk.ListFiles(Dir));
     }
 
-    private static void AssertOldOrNew(CrashingFileSystem disk, byte[] old, byte[] fresh, bool committed)
+    private static void AssertOldOrNew(ScriptedDisk disk, byte[] old, byte[] fresh, bool committed)
     {
         SnapshotStore store = Open(disk);
         byte[] found = SnapshotStoreTests.Read(store, store.Latest!);
@@ -284,15 +283,15 @@ public sealed class SnapshotDamageTests
     {
         byte[] wrong = SnapshotStoreTests.Content(5000, 1);
         byte[] right = SnapshotStoreTests.Content(5000, 2);
-        CrashingFileSystem senderDisk = Holding(20, right, out SnapshotFile sent);
+        ScriptedDisk senderDisk = Holding(20, right, out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
         bool crashed = true;
         for (int step = 1; crashed; step++)
         {
             crashed = false;
-            CrashingFileSystem disk = Holding(20, wrong, out _);
+            ScriptedDisk disk = Holding(20, wrong, out _);
             bool committed = false;
-            disk.CrashAt = disk.Operations + step;
+            disk.CrashAt(step);
             try
             {
                 SnapshotStore store = Open(disk);
@@ -305,7 +304,7 @@ public sealed class SnapshotDamageTests
                 crashed = true;
             }
 
-            disk.PowerCut(new Random(step));
+            disk.PowerCut(step);
             SnapshotStore reopened = Open(disk);
             byte[] found = SnapshotStoreTests.Read(reopened, reopened.Latest!);
             Assert.True(found.AsSpan().SequenceEqual(right) || (!committed && found.AsSpan().SequenceEqual(wrong)), $"step {step}");
@@ -315,7 +314,7 @@ public sealed class SnapshotDamageTests
     [Fact]
     public void CompleteReceived_ExistingSnapshot_ReplacedOnlyOnRequest()
     {
-        CrashingFileSystem senderDisk = Holding(20, SnapshotStoreTests.Content(5000, 2), out SnapshotFile sent);
+        ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(5000, 2), out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
         SnapshotStore store = Open(Holding(20, SnapshotStoreTests.Content(5000, 1), out SnapshotFile old));
         byte[] buffer = new byte[100];

@@ -14,9 +14,9 @@ public sealed class SnapshotReceivingTests
     [Fact]
     public void Receive_LossAndReordering_KeepsOnlyContiguousPart()
     {
-        CrashingFileSystem senderDisk = Holding(20, SnapshotStoreTests.Content(5000), out SnapshotFile sent);
+        ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(5000), out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
-        SnapshotStore store = Open(new CrashingFileSystem());
+        SnapshotStore store = Open(new ScriptedDisk());
         Random random = new(4);
         long held = 0;
         while (held < file.Length)
@@ -34,9 +34,9 @@ public sealed class SnapshotReceivingTests
     [Fact]
     public void Receive_AnotherSnapshot_DropsFirst()
     {
-        CrashingFileSystem senderDisk = Holding(20, SnapshotStoreTests.Content(5000), out SnapshotFile sent);
+        ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(5000), out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
-        SnapshotStore store = Open(new CrashingFileSystem());
+        SnapshotStore store = Open(new ScriptedDisk());
         Assert.Equal(1000, store.Receive(SnapshotStoreTests.Metadata(15) with { LengthBytes = 9999 }, 0, new byte[1000]));
 
         Assert.Equal(0, store.Receive(sent.Metadata, 1000, file.AsSpan(1000, 10)));
@@ -47,9 +47,9 @@ public sealed class SnapshotReceivingTests
     [Fact]
     public void Receive_AfterRestart_Continues()
     {
-        CrashingFileSystem senderDisk = Holding(20, SnapshotStoreTests.Content(50_000), out SnapshotFile sent);
+        ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(50_000), out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         Assert.Equal(30_000, Open(disk).Receive(sent.Metadata, 0, file.AsSpan(0, 30_000)));
 
         SnapshotStore store = Open(disk);
@@ -65,19 +65,19 @@ public sealed class SnapshotReceivingTests
     [Fact]
     public void Receive_EarlierPartNeverReachedDisk_IsRewritten()
     {
-        CrashingFileSystem senderDisk = Holding(20, SnapshotStoreTests.Content(50_000), out SnapshotFile sent);
+        ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(50_000), out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
         for (int seed = 0; seed < 8; seed++)
         {
-            CrashingFileSystem disk = new();
+            ScriptedDisk disk = new();
             Open(disk).Receive(sent.Metadata, 0, file.AsSpan(0, 30_000 + seed));
-            disk.FailWriteback();
+            disk.FailWriteback(seed);
 
             SnapshotStore store = Open(disk);
             int held = (int)store.Receive(sent.Metadata, 0, []);
             Assert.Equal(file.Length, store.Receive(sent.Metadata, held, file.AsSpan(held)));
             SnapshotStoreTests.Complete(store, sent.Metadata);
-            disk.PowerCut(new Random(seed));
+            disk.PowerCut(seed);
             store = Open(disk);
             Assert.Equal(SnapshotStoreTests.Content(50_000), SnapshotStoreTests.Read(store, store.Latest!));
         }
@@ -86,12 +86,12 @@ public sealed class SnapshotReceivingTests
     [Fact]
     public void LargeSnapshot_WrittenOrReceived_SyncsInSmallSteps()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         SnapshotFile sent = SnapshotStoreTests.Write(Open(disk), SnapshotStoreTests.Metadata(20), SnapshotStoreTests.Content(9 << 20));
         AssertSyncedSteadily(disk);
 
         byte[] file = disk.Content($"{Dir}/{sent.FileName}");
-        disk = new CrashingFileSystem();
+        disk = new ScriptedDisk();
         SnapshotStore store = Open(disk);
         const int chunkBytes = 700_000;
         for (int offset = 0; offset < file.Length; offset += chunkBytes)
@@ -103,7 +103,7 @@ public sealed class SnapshotReceivingTests
         AssertSyncedSteadily(disk);
     }
 
-    private static void AssertSyncedSteadily(CrashingFileSystem disk)
+    private static void AssertSyncedSteadily(ScriptedDisk disk)
     {
         int unsynced = 0, syncs = 0;
         foreach (string line in disk.Journal)
@@ -126,12 +126,12 @@ public sealed class SnapshotReceivingTests
     [Fact]
     public void Receive_AfterPowerCut_CompletesOrRestarts()
     {
-        CrashingFileSystem senderDisk = Holding(20, SnapshotStoreTests.Content(50_000), out SnapshotFile sent);
+        ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(50_000), out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
         int resumed = 0, refused = 0;
         for (int seed = 0; seed < 60; seed++)
         {
-            CrashingFileSystem disk = new();
+            ScriptedDisk disk = new();
             SnapshotStore before = Open(disk);
             for (int offset = 0; offset < 40_000; offset += 1000)
             {
@@ -143,7 +143,7 @@ public sealed class SnapshotReceivingTests
                 disk.SyncDirectory(Dir);
             }
 
-            disk.PowerCut(new Random(seed));
+            disk.PowerCut(seed);
             SnapshotStore store = Open(disk);
             int held = (int)store.Receive(sent.Metadata, 0, []);
             resumed += held > 0 ? 1 : 0;
@@ -168,8 +168,8 @@ public sealed class SnapshotReceivingTests
     [Fact]
     public void Commit_AbandonedReceivedFile_IsRemoved()
     {
-        CrashingFileSystem senderDisk = Holding(20, SnapshotStoreTests.Content(5000), out SnapshotFile sent);
-        CrashingFileSystem disk = new();
+        ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(5000), out SnapshotFile sent);
+        ScriptedDisk disk = new();
         Open(disk).Receive(sent.Metadata, 0, senderDisk.Content($"{Dir}/{sent.FileName}").AsSpan(0, 1000));
         Assert.Single(disk.ListFiles(Dir));
 
@@ -181,7 +181,7 @@ public sealed class SnapshotReceivingTests
     [Fact]
     public void Receive_BeyondLength_ChangesNothing()
     {
-        SnapshotStore store = Open(new CrashingFileSystem());
+        SnapshotStore store = Open(new ScriptedDisk());
         SnapshotMetadata metadata = SnapshotStoreTests.Metadata(15) with { LengthBytes = 100 };
 
         Assert.Equal(0, store.Receive(metadata, 0, new byte[101]));
@@ -194,9 +194,9 @@ public sealed class SnapshotReceivingTests
     [Fact]
     public void OpenReceived_DamagedFile_RefusedAndCanRestart()
     {
-        CrashingFileSystem senderDisk = Holding(20, SnapshotStoreTests.Content(5000), out SnapshotFile sent);
+        ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(5000), out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         SnapshotStore store = Open(disk);
         foreach (int place in new[] { 3, 30, 200, file.Length - 40, file.Length - 1 })
         {
@@ -215,8 +215,8 @@ public sealed class SnapshotReceivingTests
     [Fact]
     public void CompleteReceived_NotFullyRead_IsRefused()
     {
-        CrashingFileSystem senderDisk = Holding(20, SnapshotStoreTests.Content(400_000), out SnapshotFile sent);
-        SnapshotStore store = Open(new CrashingFileSystem());
+        ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(400_000), out SnapshotFile sent);
+        SnapshotStore store = Open(new ScriptedDisk());
         store.Receive(sent.Metadata, 0, senderDisk.Content($"{Dir}/{sent.FileName}"));
         using (SnapshotFileReader reader = store.OpenReceived(sent.Metadata))
         {
@@ -230,9 +230,9 @@ public sealed class SnapshotReceivingTests
     [Fact]
     public void OpenReceived_WrongSnapshot_IsDropped()
     {
-        CrashingFileSystem senderDisk = Holding(20, SnapshotStoreTests.Content(50), out SnapshotFile sent);
+        ScriptedDisk senderDisk = Holding(20, SnapshotStoreTests.Content(50), out SnapshotFile sent);
         byte[] file = senderDisk.Content($"{Dir}/{sent.FileName}");
-        SnapshotStore store = Open(new CrashingFileSystem());
+        SnapshotStore store = Open(new ScriptedDisk());
         SnapshotMetadata announced = sent.Metadata with { LastIncluded = new EntryId(21, 2) };
         store.Receive(announced, 0, file);
 

@@ -65,7 +65,7 @@ public sealed class SnapshotStoreTests
     [Fact]
     public void Create_FullDisk_LeavesNothing()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         SnapshotStore store = SnapshotStore.Open(disk, Directory, Cluster);
         disk.CapacityBytes = 0;
 
@@ -82,7 +82,7 @@ public sealed class SnapshotStoreTests
     [InlineData(1_500_000)]
     public void Commit_AnyLength_SurvivesRestart(int length)
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         byte[] content = Content(length);
         SnapshotFile written = Write(SnapshotStore.Open(disk, Directory, Cluster), Metadata(42), content);
 
@@ -100,7 +100,7 @@ public sealed class SnapshotStoreTests
     [Fact]
     public void MarkDamaged_Newest_PreviousBecomesLatest()
     {
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         SnapshotStore store = SnapshotStore.Open(disk, Directory, Cluster);
         SnapshotFile older = Write(store, Metadata(5), Content(100));
         SnapshotFile damaged = Write(store, Metadata(9), Content(200));
@@ -119,7 +119,7 @@ public sealed class SnapshotStoreTests
     [Fact]
     public void MarkDamaged_RetakenAtSameEntry_IsReplaced()
     {
-        SnapshotStore store = SnapshotStore.Open(new CrashingFileSystem(), Directory, Cluster);
+        SnapshotStore store = SnapshotStore.Open(new ScriptedDisk(), Directory, Cluster);
         SnapshotFile damaged = Write(store, Metadata(9), Content(200));
         store.MarkDamaged(damaged);
         Assert.Null(store.Latest);
@@ -133,8 +133,8 @@ public sealed class SnapshotStoreTests
     [Fact]
     public void Receive_AllChunks_MatchesSendersFile()
     {
-        CrashingFileSystem disk = new();
-        SnapshotStore sender = SnapshotStore.Open(new CrashingFileSystem(), Directory, Cluster);
+        ScriptedDisk disk = new();
+        SnapshotStore sender = SnapshotStore.Open(new ScriptedDisk(), Directory, Cluster);
         byte[] content = Content(700_000);
         SnapshotFile sent = Write(sender, Metadata(42), content);
         SnapshotStore receiver = SnapshotStore.Open(disk, Directory, Cluster);

@@ -21,7 +21,7 @@ public sealed class FailedSyncTests
             found += last == 2 ? 1 : 0;
             driver.Write(batches: [LogDriver.Batch(last + 1, 1)]);
 
-            driver.Disk.PowerCut(new Random(seed));
+            driver.Disk.PowerCut(seed);
             driver.Restart();
             Assert.Equal(last + 1, driver.Recovered!.Batches[^1].LastIndex);
         }
@@ -54,7 +54,7 @@ public sealed class FailedSyncTests
             driver.Start();
             long last = driver.Recovered!.Batches[^1].LastIndex;
             driver.Write(batches: [LogDriver.Batch(last + 1, 1)]);
-            driver.Disk.PowerCut(new Random(seed));
+            driver.Disk.PowerCut(seed);
             driver.Restart();
             Assert.Equal(last + 1, driver.Recovered!.Batches[^1].LastIndex);
         }
@@ -76,12 +76,12 @@ public sealed class FailedSyncTests
                 segment.Write(4096, new byte[part.Length]);
                 segment.DataSync();
                 segment.Write(4096, part);
-                driver.Disk.FailAt = driver.Disk.Operations + 1;
+                driver.Disk.FailAt(1);
                 Assert.Throws<StorageIoException>(segment.DataSync);
             }
 
             driver.Restart();
-            driver.Disk.PowerCut(new Random(seed));
+            driver.Disk.PowerCut(seed);
             Assert.Equal(1, driver.Restart().Recovered!.Batches[0].LastIndex);
         }
     }
@@ -98,7 +98,7 @@ public sealed class FailedSyncTests
         driver.Write(new HardState(1, default), batches: [LogDriver.Batch(1, 1, payloadBytes: 20_000)]);
         Assert.True(driver.Log!.PrepareSpare());
         driver.Log.Append(driver.Request(batches: [LogDriver.Batch(2, 1, payloadBytes: payloadBytes)]));
-        driver.Disk.FailAt = driver.Disk.Operations + 2;
+        driver.Disk.FailAt(2);
         Assert.Equal("fdatasync", Assert.Throws<StorageIoException>(driver.Log.Sync).Operation);
         return driver;
     }

@@ -11,10 +11,10 @@ public sealed class HardStateFileTests
     private static readonly HardState First = new(3, new NodeId(2));
     private static readonly HardState Second = new(4, new NodeId(1));
 
-    private static CrashingFileSystem Holding(HardState value)
+    private static ScriptedDisk Holding(HardState value)
     {
-        CrashingFileSystem disk = new();
-        disk.CreateDirectory("wal");
+        ScriptedDisk disk = new();
+        DurableFiles.CreateDirectory(disk, "wal");
         HardStateFile.Create(disk, "wal", Cluster);
         using HardStateFile file = HardStateFile.Open(disk, "wal", Cluster);
         file.Write(value);
@@ -28,12 +28,12 @@ public sealed class HardStateFileTests
         {
             for (int seed = 0; seed < 8; seed++)
             {
-                CrashingFileSystem disk = Holding(First);
+                ScriptedDisk disk = Holding(First);
                 using (HardStateFile file = HardStateFile.Open(disk, "wal", Cluster))
                 {
-                    disk.CrashAt = disk.Operations + step;
+                    disk.CrashAt(step);
                     Assert.Throws<CrashException>(() => file.Write(Second));
-                    disk.PowerCut(new Random(seed));
+                    disk.PowerCut(seed);
                 }
 
                 using HardStateFile reopened = HardStateFile.Open(disk, "wal", Cluster);
@@ -42,7 +42,7 @@ public sealed class HardStateFileTests
                 // A value that was read once must stay readable, because a vote may rely on it.
                 HardState read = reopened.Value;
                 reopened.Repair();
-                disk.PowerCut(new Random(seed));
+                disk.PowerCut(seed);
                 using HardStateFile again = HardStateFile.Open(disk, "wal", Cluster);
                 Assert.Equal(read, again.Value);
             }
@@ -55,7 +55,7 @@ public sealed class HardStateFileTests
         // A failed write may leave anything in its sector; here it is noise.
         foreach (int tornSlot in new[] { 0, 4096 })
         {
-            CrashingFileSystem disk = Holding(First);
+            ScriptedDisk disk = Holding(First);
             byte[] content = disk.Content(Path);
             new Random(1).NextBytes(content.AsSpan(tornSlot, 512));
             disk.SetContent(Path, content);
@@ -63,7 +63,7 @@ public sealed class HardStateFileTests
             Assert.Equal(First, file.Value);
 
             // The repair writes the damaged copy first, so that a crash during it leaves the good one alone.
-            disk.CrashAt = disk.Operations + 2;
+            disk.CrashAt(2);
             Assert.Throws<CrashException>(file.Repair);
             disk.Restart();
             content = disk.Content(Path);
@@ -79,11 +79,11 @@ public sealed class HardStateFileTests
     {
         for (int seed = 0; seed < 8; seed++)
         {
-            CrashingFileSystem disk = Holding(First);
+            ScriptedDisk disk = Holding(First);
             using (HardStateFile file = HardStateFile.Open(disk, "wal", Cluster))
             {
                 // The second copy is written, but its sync fails.
-                disk.FailAt = disk.Operations + 4;
+                disk.FailAt(4);
                 Assert.Throws<StorageIoException>(() => file.Write(Second));
                 disk.Restart();
             }
@@ -94,10 +94,10 @@ public sealed class HardStateFileTests
                 file.Repair();
             }
 
-            disk.PowerCut(new Random(seed));
+            disk.PowerCut(seed);
             foreach (int rottenSlot in new[] { 0, 4096 })
             {
-                CrashingFileSystem rotten = disk.Clone();
+                ScriptedDisk rotten = disk.Clone();
                 byte[] content = rotten.Content(Path);
                 content[rottenSlot + 40] ^= 1;
                 rotten.SetContent(Path, content);
@@ -110,7 +110,7 @@ public sealed class HardStateFileTests
     [Fact]
     public void Write_AnyValue_KeepsFileLength()
     {
-        CrashingFileSystem disk = Holding(First);
+        ScriptedDisk disk = Holding(First);
         int length = disk.Content(Path).Length;
         disk.CapacityBytes = 0;
         using HardStateFile file = HardStateFile.Open(disk, "wal", Cluster);

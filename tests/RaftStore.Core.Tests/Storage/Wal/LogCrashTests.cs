@@ -17,15 +17,15 @@ public sealed class LogCrashTests
     [InlineData(3)]
     public void PowerCut_AnyOperation_KeepsAcknowledgedWrites(int seed)
     {
-        int operations = Run(seed, _ => { });
+        int operations = OperationsOf(seed);
         for (int at = 1; at <= operations; at++)
         {
-            CrashingFileSystem disk = new();
+            ScriptedDisk disk = new();
             RandomLogScript script = new(seed);
             string context = $"seed {seed}, power cut at operation {at}";
-            disk.CrashAt = at;
+            disk.CrashAt(at);
             Assert.Throws<CrashException>(() => OpenAndRun(disk, script));
-            disk.PowerCut(new Random(at));
+            disk.PowerCut(at);
             RecoverAndGoOn(disk, script, context);
         }
     }
@@ -36,12 +36,12 @@ public sealed class LogCrashTests
     public void PowerCut_Repeated_NeitherLosesNorInventsEntries(int seed)
     {
         Random random = new(seed);
-        CrashingFileSystem disk = new();
+        ScriptedDisk disk = new();
         RandomLogScript script = new(seed);
         long torn = 0;
         for (int life = 0; life < 300; life++)
         {
-            disk.CrashAt = disk.Operations + 1 + random.Next(80);
+            disk.CrashAt(1 + random.Next(80));
             try
             {
                 using WriteAheadLog log = LogDriver.Open(disk, out RecoveredLog recovered, script.Snapshot);
@@ -54,7 +54,7 @@ public sealed class LogCrashTests
             {
                 if (random.Next(2) == 0)
                 {
-                    disk.PowerCut(random);
+                    disk.PowerCut(random.Next());
                 }
 
                 disk.Restart();
@@ -77,7 +77,7 @@ public sealed class LogCrashTests
             driver.Disk.SyncDirectory("wal");
             driver.Restart();
             driver.Write(batches: [LogDriver.Batch(2, 1, 1, 30_000)]);
-            driver.Disk.PowerCut(new Random(seed));
+            driver.Disk.PowerCut(seed);
             driver.Restart();
 
             Assert.Equal("[1..1]/1 [2..2]/1", LogDriver.Describe(driver.Recovered!.Batches));
@@ -89,10 +89,11 @@ public sealed class LogCrashTests
     [InlineData(22, 28)]
     public void DiskFailure_AnyOperation_NeverAcknowledged(int seed, int errno)
     {
-        int operations = Run(seed, _ => { });
+        int operations = OperationsOf(seed);
         for (int at = 1; at <= operations; at++)
         {
-            CrashingFileSystem disk = new() { FailAt = at, Errno = errno };
+            ScriptedDisk disk = new();
+            disk.FailAt(at, errno);
             RandomLogScript script = new(seed);
             string context = $"seed {seed}, errno {errno} at operation {at}";
             WriteAheadLog? log = null;
@@ -104,7 +105,8 @@ public sealed class LogCrashTests
             }
             catch (StorageIoException failure)
             {
-                Assert.Equal(errno, failure.Errno);
+                // After a failed sync of a directory, the file system fails everything with EIO.
+                Assert.True(failure.Errno == errno || (disk.HasGivenUp && failure.Errno == 5), $"{context}: {failure.Message}");
                 if (log is not null)
                 {
                     // Nothing is retried: the disk works again, and the log still refuses.
@@ -117,7 +119,7 @@ public sealed class LogCrashTests
             log?.Dispose();
             if (at % 2 == 0)
             {
-                disk.PowerCut(new Random(at));
+                disk.PowerCut(at);
             }
 
             disk.Restart();
@@ -125,7 +127,7 @@ public sealed class LogCrashTests
         }
     }
 
-    private static void RecoverAndGoOn(CrashingFileSystem disk, RandomLogScript script, string context)
+    private static void RecoverAndGoOn(ScriptedDisk disk, RandomLogScript script, string context)
     {
         using (WriteAheadLog log = LogDriver.Open(disk, out RecoveredLog recovered, script.Snapshot))
         {
@@ -133,22 +135,21 @@ public sealed class LogCrashTests
             script.Run(log, 10);
         }
 
-        disk.PowerCut(new Random(1));
+        disk.PowerCut(1);
         using (LogDriver.Open(disk, out RecoveredLog recovered, script.Snapshot))
         {
             script.AcceptRecovered(recovered, context + ", and again");
         }
     }
 
-    private static int Run(int seed, Action<CrashingFileSystem> prepare)
+    private static int OperationsOf(int seed)
     {
-        CrashingFileSystem disk = new();
-        prepare(disk);
+        ScriptedDisk disk = new();
         OpenAndRun(disk, new RandomLogScript(seed));
-        return disk.Operations;
+        return disk.Journal.Count;
     }
 
-    private static void OpenAndRun(CrashingFileSystem disk, RandomLogScript script)
+    private static void OpenAndRun(ScriptedDisk disk, RandomLogScript script)
     {
         using WriteAheadLog log = LogDriver.Open(disk, out RecoveredLog recovered, script.Snapshot);
         script.AcceptRecovered(recovered, "an empty disk");

@@ -17,7 +17,7 @@ public sealed class LogDamageTests
     private static readonly HardState Vote = new(2, new NodeId(3));
 
     /// <summary>Four syncs: batches of ones, of zeros, a conflict, and a last batch.</summary>
-    private static CrashingFileSystem SmallLog(out string description, Action<CrashingFileSystem, int>? afterSync = null)
+    private static ScriptedDisk SmallLog(out string description, Action<ScriptedDisk, int>? afterSync = null)
     {
         LogDriver driver = new LogDriver().Start();
         driver.Write(Vote, batches: [LogDriver.Batch(1, 1), LogDriver.Batch(2, 1, 2, 30)]);
@@ -33,14 +33,14 @@ public sealed class LogDamageTests
         return driver.Disk.Clone();
     }
 
-    private static string State(CrashingFileSystem disk, out RecoveredLog recovered)
+    private static string State(ScriptedDisk disk, out RecoveredLog recovered)
     {
         using WriteAheadLog log = LogDriver.Open(disk, out recovered);
         return $"{recovered.HardState} commit {recovered.CommitIndex}: {LogDriver.Describe(recovered.Batches)}";
     }
 
     /// <summary>Where the log in segment 1 ends, according to the newer slot of the durable end.</summary>
-    private static int EndOf(CrashingFileSystem disk)
+    private static int EndOf(ScriptedDisk disk)
     {
         byte[] slots = disk.Content(DurablePath);
         int newer = BinaryPrimitives.ReadInt64LittleEndian(slots.AsSpan(24)) > BinaryPrimitives.ReadInt64LittleEndian(slots.AsSpan(4096 + 24)) ? 0 : 4096;
@@ -58,13 +58,13 @@ public sealed class LogDamageTests
     [Fact]
     public void Cut_BelowDurableEnd_RefusedWithFileAndOffset()
     {
-        CrashingFileSystem whole = SmallLog(out string expected);
+        ScriptedDisk whole = SmallLog(out string expected);
         byte[] content = whole.Content(Segment1);
         int end = EndOf(whole);
         const int paddingOfTheLastRecord = 2;
         for (int cut = 0; cut < end; cut++)
         {
-            CrashingFileSystem disk = whole.Clone();
+            ScriptedDisk disk = whole.Clone();
             disk.SetContent(Segment1, content[..cut]);
             if (cut >= end - paddingOfTheLastRecord)
             {
@@ -84,7 +84,7 @@ public sealed class LogDamageTests
     [Fact]
     public void Cut_InUnacknowledgedWrite_KeepsSyncedRecords()
     {
-        List<CrashingFileSystem> states = [];
+        List<ScriptedDisk> states = [];
         SmallLog(out _, (disk, _) => states.Add(disk));
         for (int sync = 1; sync < states.Count; sync++)
         {
@@ -96,7 +96,7 @@ public sealed class LogDamageTests
             string all = State(states[sync].Clone(), out RecoveredLog full);
             for (int cut = start; cut <= end; cut++)
             {
-                CrashingFileSystem disk = states[sync - 1].Clone();
+                ScriptedDisk disk = states[sync - 1].Clone();
                 disk.SetContent(Segment1, [.. after[..cut], .. before[cut..]]);
                 string found = State(disk, out RecoveredLog recovered);
                 AssertPrefixOfRecords(old, full, recovered);
@@ -131,7 +131,7 @@ public sealed class LogDamageTests
     [InlineData(HardStatePath)]
     public void FlippedBit_AnyByteOfAnyFile_IsHarmlessOrRefused(string path)
     {
-        CrashingFileSystem whole = SmallLog(out string expected);
+        ScriptedDisk whole = SmallLog(out string expected);
         if (!whole.FileExists(path))
         {
             // The spare is created in a quiet moment.
@@ -146,7 +146,7 @@ public sealed class LogDamageTests
         for (int place = 0; place < Math.Min(content.Length, used + 600); place += place is > 1000 and < 4000 or > 5000 ? 61 : 1)
         {
             tried += place < used ? 1 : 0;
-            CrashingFileSystem disk = whole.Clone();
+            ScriptedDisk disk = whole.Clone();
             byte[] damaged = [.. content];
             damaged[place] ^= (byte)(1 << (place % 8));
             disk.SetContent(path, damaged);
@@ -172,7 +172,7 @@ public sealed class LogDamageTests
     [InlineData(HardStatePath)]
     public void DoubleBufferedFile_BothCopiesDamaged_IsRefused(string path)
     {
-        CrashingFileSystem disk = SmallLog(out _);
+        ScriptedDisk disk = SmallLog(out _);
         byte[] content = disk.Content(path);
         content[3] ^= 1;
         content[4096 + 33] ^= 1;
@@ -189,7 +189,7 @@ public sealed class LogDamageTests
     [InlineData(HardStatePath)]
     public void DoubleBufferedFile_OneCopyDamaged_IsRepaired(string path)
     {
-        CrashingFileSystem disk = SmallLog(out string expected);
+        ScriptedDisk disk = SmallLog(out string expected);
         foreach (int place in new[] { 33, 4096 + 33 })
         {
             byte[] content = disk.Content(path);
@@ -208,8 +208,8 @@ public sealed class LogDamageTests
     [InlineData(Segment1)]
     public void LogInUse_MissingFile_IsRefused(string path)
     {
-        CrashingFileSystem disk = SmallLog(out _);
-        disk.Remove(path);
+        ScriptedDisk disk = SmallLog(out _);
+        disk.Delete(path);
 
         DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() => LogDriver.Open(disk, out _));
 
@@ -219,7 +219,7 @@ public sealed class LogDamageTests
     [Fact]
     public void LastAcknowledgedRecord_Rots_IsNotTornTail()
     {
-        CrashingFileSystem disk = SmallLog(out _);
+        ScriptedDisk disk = SmallLog(out _);
         byte[] content = disk.Content(Segment1);
         int end = EndOf(disk);
         content.AsSpan(end - 80, 80).Clear();
@@ -235,8 +235,8 @@ public sealed class LogDamageTests
     public void AcknowledgedRecord_RotsWithOldDurableEnd_LaterRecordProvesIt()
     {
         // After a power cut the slots may be as old as the last opening. The records of the third sync repeat where the second ended.
-        List<CrashingFileSystem> states = [];
-        CrashingFileSystem disk = SmallLog(out _, (state, _) => states.Add(state));
+        List<ScriptedDisk> states = [];
+        ScriptedDisk disk = SmallLog(out _, (state, _) => states.Add(state));
         int place = EndOf(states[0]) + 20;
         byte[] content = disk.Content(Segment1);
         content[place] ^= 1;
@@ -251,8 +251,8 @@ public sealed class LogDamageTests
     [Fact]
     public void OldDurableEnd_IntactLog_LosesNothing()
     {
-        List<CrashingFileSystem> states = [];
-        CrashingFileSystem disk = SmallLog(out string expected, (state, _) => states.Add(state));
+        List<ScriptedDisk> states = [];
+        ScriptedDisk disk = SmallLog(out string expected, (state, _) => states.Add(state));
         disk.SetContent(DurablePath, states[0].Content(DurablePath));
 
         Assert.Equal(expected, State(disk, out RecoveredLog recovered));

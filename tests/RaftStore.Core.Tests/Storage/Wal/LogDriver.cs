@@ -6,7 +6,7 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
-/// <summary>A log over a <see cref="CrashingFileSystem"/>, with a record of what was requested and acknowledged: the model for a recovered log.</summary>
+/// <summary>A log over a <see cref="ScriptedDisk"/>, with a record of what was requested and acknowledged: the model for a recovered log.</summary>
 internal sealed class LogDriver
 {
     public const string Directory = "wal";
@@ -15,12 +15,12 @@ internal sealed class LogDriver
 
     private long _token;
 
-    public LogDriver(CrashingFileSystem? disk = null)
+    public LogDriver(ScriptedDisk? disk = null)
     {
-        Disk = disk ?? new CrashingFileSystem();
+        Disk = disk ?? new ScriptedDisk();
     }
 
-    public CrashingFileSystem Disk { get; }
+    public ScriptedDisk Disk { get; }
 
     public WalOptions Options { get; init; } = Small;
 
@@ -32,6 +32,8 @@ internal sealed class LogDriver
     /// reading.</summary>
     public static WriteAheadLog Open(IFileSystem disk, out RecoveredLog recovered, EntryId snapshot = default, WalOptions? options = null)
     {
+        // As the data directory does for a node. The log does not sync the parent of its directory.
+        DurableFiles.CreateDirectory(disk, Directory);
         string? end = disk.FileExists($"{Directory}/hardstate") && disk.FileExists($"{Directory}/durable") ? ReadEnd(disk, snapshot) : null;
         string? pieces = end is null ? null : ReadPieces(disk, snapshot, options ?? Small);
         WriteAheadLog log;

@@ -24,7 +24,7 @@ public sealed class LogForgeryTests
     }
 
     /// <summary>Adds a record after the last one, chained and with valid checksums, but not recorded as durable.</summary>
-    private static void Forge(CrashingFileSystem disk, Func<RecordHeader, RecordHeader> change, byte[] body)
+    private static void Forge(ScriptedDisk disk, Func<RecordHeader, RecordHeader> change, byte[] body)
     {
         byte[] content = disk.Content(Segment1);
         const int last = SegmentHeader.Bytes;

@@ -112,8 +112,7 @@ public sealed class LogReaderTests
 
         writer.RunOnce();
         Assert.True(driver.Log!.WantsSpare);
-        driver.Disk.Errno = 28;
-        driver.Disk.FailAt = driver.Disk.Operations + 1;
+        driver.Disk.FailAt(1, errno: 28);
         writer.RunOnce();
 
         Assert.Equal(95, writer.Reader.Base.Index);

@@ -15,7 +15,7 @@ public sealed class LogWriterTests
     private static PersistRequest Request(long token, params EntryBatch[] batches)
         => new() { Token = new PersistToken(token), HardState = Term1, Batches = batches };
 
-    private static int Syncs(CrashingFileSystem disk) => disk.Journal.Count(line => line.StartsWith("fdatasync wal/0", StringComparison.Ordinal));
+    private static int Syncs(ScriptedDisk disk) => disk.Journal.Count(line => line.StartsWith("fdatasync wal/0", StringComparison.Ordinal));
 
     [Fact]
     public void RunOnce_ManyRequests_SyncsOnce()
@@ -258,13 +258,13 @@ public sealed class LogWriterTests
         writer.Enqueue(Request(1, LogDriver.Batch(1, 1)));
         writer.RunOnce();
         writer.Enqueue(Request(2, LogDriver.Batch(2, 1)));
-        driver.Disk.FailAt = driver.Disk.Operations + 2;
+        driver.Disk.FailAt(2);
 
         Assert.Equal("fdatasync", Assert.Throws<StorageIoException>(() => writer.RunOnce()).Operation);
-        int operations = driver.Disk.Operations;
+        int operations = driver.Disk.Journal.Count;
         writer.Enqueue(Request(3, LogDriver.Batch(3, 1)));
         Assert.Throws<StorageIoException>(() => writer.RunOnce());
-        Assert.Equal(operations, driver.Disk.Operations);
+        Assert.Equal(operations, driver.Disk.Journal.Count);
     }
 
     [Fact]

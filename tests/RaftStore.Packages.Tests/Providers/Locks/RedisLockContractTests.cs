@@ -1,7 +1,6 @@
-using System.Net;
-using System.Net.Sockets;
 using Medallion.Threading;
 using Medallion.Threading.Redis;
+using RaftStore.Testing.Network;
 using RaftStore.TestKit.Processes;
 using StackExchange.Redis;
 
@@ -33,13 +32,10 @@ public sealed class RedisLockContractTests : LockContractTests, IAsyncLifetime
 
     protected override async Task<(IDistributedLockProvider Provider, Action Cut)> ConnectThroughLinkAsync(TimeSpan ttl)
     {
-        TcpListener listener = new(IPAddress.Loopback, 0);
-        CancellationTokenSource cut = new();
-        _resources.Push(listener);
-        _resources.Push(cut);
-        listener.Start();
-        _ = ForwardAsync(listener, cut.Token);
-        return (await ConnectAsync(listener.LocalEndpoint.ToString()!, ttl), cut.Cancel);
+        RelayLink link = new();
+        TcpRelay relay = new(port: 0, _redis.Port, link);
+        _resources.Push(relay);
+        return (await ConnectAsync(relay.Address.ToString(), ttl), link.Cut);
     }
 
     private async Task<IDistributedLockProvider> ConnectAsync(string address, TimeSpan ttl)
@@ -48,16 +44,6 @@ public sealed class RedisLockContractTests : LockContractTests, IAsyncLifetime
         _resources.Push(new Disconnect(connection));
         return new RedisDistributedSynchronizationProvider(
             connection.GetDatabase(), options => options.Expiry(ttl).BusyWaitSleepTime(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(30)));
-    }
-
-    /// <summary>Forwards connections to Redis until the cut. They stay open until the listener is closed.</summary>
-    private async Task ForwardAsync(TcpListener listener, CancellationToken cut)
-    {
-        using TcpClient near = await listener.AcceptTcpClientAsync(CancellationToken.None);
-        Task others = ForwardAsync(listener, cut);
-        using TcpClient far = new();
-        await far.ConnectAsync(IPAddress.Loopback, _redis.Port, CancellationToken.None);
-        await Task.WhenAll(near.GetStream().CopyToAsync(far.GetStream(), cut), far.GetStream().CopyToAsync(near.GetStream(), cut), others);
     }
 
     /// <summary>Closes a connection without waiting for responses, which never come after a cut.</summary>

@@ -1,6 +1,7 @@
 using RaftStore.Client.Tests.Fakes;
+using RaftStore.Cluster.Settings;
 using RaftStore.Contracts;
-using RaftStore.TestKit.Processes;
+using RaftStore.Testing;
 
 namespace RaftStore.Client.Tests.Configuration;
 
@@ -14,15 +15,16 @@ public sealed class SecuredNodeTests : IDisposable
     [Fact]
     public async Task Client_CertificatePasswordAndEndedLogin_AllWorkWithinAPrefix()
     {
-        string certificate = new RootCertificate(Path.Combine(_directory.FullName, "root.pem")).Path;
+        using RaftStoreTestCertificates ca = new();
+        TlsPaths ofRoot = ca.IssueFiles("root", "root");
         string address = $"https://localhost:{Ports.Next()}";
         using ServerProcess server = ServerProcess.Start(
         [
             "--data", Path.Combine(_directory.FullName, "data"), "--listen", address, "--peer-listen", $"127.0.0.1:{Ports.Next()}",
-            "--tls-cert", certificate, "--tls-key", certificate, "--tls-client-ca", certificate,
+            "--tls-cert", ca.NodeFile, "--tls-key", ca.NodeFile, "--tls-client-ca", ca.CaFile,
         ]);
-        string connection = $"{address};CaFile={certificate};Timeout=2m;ConnectTimeout=1m";
-        await using RaftStoreClient root = new($"{connection};CertificateFile={certificate}");
+        string connection = $"{address};CaFile={ca.CaFile};Timeout=2m;ConnectTimeout=1m";
+        await using RaftStoreClient root = new($"{connection};CertificateFile={ofRoot.Certificate};KeyFile={ofRoot.Key}");
         await root.Auth.PutUserAsync("root", password: null, ["root"]);
         await root.Auth.PutRoleAsync(new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: "app/") { Access = "readwrite" }] });
         await root.Auth.PutUserAsync("ada", "a;b", ["app"]);

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using RaftStore.Client.Tests.Fakes;
+using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Client.Tests.Coordination;
 
@@ -31,7 +32,7 @@ public sealed class StarvationTests(NodeWithUsers node) : IClassFixture<NodeWith
         [Fact(Explicit = true)]
         public async Task Lock_InTheStarvedProcess_IsKept()
         {
-            using RecordedLog log = new();
+            using LineLogger log = new();
             RaftStoreClientOptions options = RaftStoreClientOptions.Parse(Environment.GetEnvironmentVariable(StoreVariable) + ";Timeout=1m");
             options.LoggerFactory = log;
             await using RaftStoreClient store = new(options);

@@ -1,4 +1,5 @@
 using RaftStore.Client.Tests.Fakes;
+using RaftStore.Server.Tests.Support;
 using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Client.Tests.Transport;
@@ -28,7 +29,7 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
     {
         TaskCompletionSource handshake = new(TaskCreationOptions.RunContinuationsAsynchronously);
         CountedConnections connections = new() { Gate = handshake.Task };
-        RecordedLog log = new();
+        LineLogger log = new();
         await using RaftStoreClient client = Connect(connections, options =>
             (options.AttemptTimeout, options.ConnectTimeout, options.LoggerFactory) = (TimeSpan.FromMilliseconds(50), Eventually.Deadline, log));
         Task gets = Task.WhenAll(Enumerable.Range(0, 200).Select(_ => client.GetAsync("app/slow", Alone)));
@@ -45,7 +46,7 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
     {
         using TestNode starting = node.CreateStuckNode();
         starting.Start();
-        RecordedLog log = new();
+        LineLogger log = new();
         await using RaftStoreClient client = node.Connect(options => (options.Endpoints, options.AttemptTimeout, options.ConnectTimeout, options.LoggerFactory)
             = ([new(starting.ClientAddress)], TimeSpan.FromSeconds(1), TimeSpan.FromHours(1), log));
 

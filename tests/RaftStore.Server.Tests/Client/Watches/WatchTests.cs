@@ -1,5 +1,6 @@
 using System.Text;
 using RaftStore.Client.Tests.Fakes;
+using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Client.Tests.Watches;
 
@@ -84,7 +85,7 @@ public sealed class WatchTests
             return Endless(Begin);
         });
         using ScriptedServer other = new(_ => Endless(Change(5, "a")));
-        RecordedLog log = new();
+        LineLogger log = new();
         await using RaftStoreClient client = Clients.Default([frozen.Endpoint, other.Endpoint], options => options.LoggerFactory = log);
 
         Assert.Equal(5, (await client.WatchAsync("k", FromStart).FirstAsync()).Revision);
@@ -98,7 +99,7 @@ public sealed class WatchTests
     [Fact]
     public async Task Follow_AnotherClusterBeforeTheWatchHasBegun_WaitsAndSaysWhy()
     {
-        RecordedLog log = new();
+        LineLogger log = new();
         using ScriptedServer server = new(request =>
             !request.Target.StartsWith("/v1/watch", StringComparison.Ordinal) ? Reply.Json(200, "", "RaftStore-Revision: 4")
             : log.Lines.Any(line => line.Contains("keeps trying", StringComparison.Ordinal)) ? Endless(Change(5, "a"))

@@ -51,8 +51,6 @@ public sealed class GameDayTests : IAsyncLifetime
     {
         var start = new ProcessStartInfo(program, arguments)
         {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
             Environment =
             {
                 ["DATA_DIR"] = _directory,
@@ -61,10 +59,7 @@ public sealed class GameDayTests : IAsyncLifetime
                 ["KVCTL_ENDPOINTS"] = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{_basePort + 1}"),
             },
         };
-        using Process process = Process.Start(start)!;
-        Task<string> errors = process.StandardError.ReadToEndAsync();
-        string output = await process.StandardOutput.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        return (process.ExitCode, output + await errors);
+        ProgramResult ran = await ProgramResult.RunAsync(start);
+        return (ran.Code, ran.Printed);
     }
 }

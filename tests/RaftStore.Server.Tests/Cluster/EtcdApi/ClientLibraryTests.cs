@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using dotnet_etcd;
 using Google.Protobuf;
 
@@ -67,13 +66,7 @@ public sealed class ClientLibraryTests(SharedCluster shared)
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         string path = Path.Combine(AppContext.BaseDirectory, "Cluster", "EtcdApi", "Clients", script);
-        using Process client = Process.Start(new ProcessStartInfo(program, [path, .. arguments(cluster)])
-        {
-            RedirectStandardError = true,
-            RedirectStandardOutput = true,
-        })!;
-        Task<string> errors = client.StandardError.ReadToEndAsync();
-        Assert.True("ok\n" == await client.StandardOutput.ReadToEndAsync(), await errors);
-        await client.WaitForExitAsync();
+        ProgramResult ran = await ProgramResult.RunAsync(program, [path, .. arguments(cluster)]);
+        Assert.True(ran.Output == "ok\n", ran.Errors);
     }
 }

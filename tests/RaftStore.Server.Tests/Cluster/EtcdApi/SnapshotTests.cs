@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text.Json;
 using Grpc.Core;
 using RaftStore.Etcd;
@@ -119,11 +118,8 @@ public sealed class SnapshotTests
 
     private static async Task<string> EtcdctlAsync(params string[] arguments)
     {
-        using Process etcdctl = Process.Start(new ProcessStartInfo("etcdctl", arguments) { RedirectStandardError = true, RedirectStandardOutput = true })!;
-        Task<string> errors = etcdctl.StandardError.ReadToEndAsync();
-        string printed = await etcdctl.StandardOutput.ReadToEndAsync();
-        await etcdctl.WaitForExitAsync();
-        Assert.True(etcdctl.ExitCode == 0, printed + await errors);
-        return printed;
+        ProgramResult ran = await ProgramResult.RunAsync("etcdctl", arguments);
+        Assert.True(ran.Code == 0, ran.Printed);
+        return ran.Output;
     }
 }

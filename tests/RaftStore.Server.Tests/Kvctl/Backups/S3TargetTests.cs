@@ -1,25 +1,23 @@
-using System.Net;
-using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using RaftStore.Backup;
+using RaftStore.Cluster.Settings;
 using RaftStore.Kvctl.Tests.Fakes;
 using RaftStore.Storage.Files;
+using RaftStore.Testing;
 
 namespace RaftStore.Kvctl.Tests.Backups;
 
 /// <summary>A bucket with a private CA and a web identity. <c>scripts/integration.sh Backups</c> does the same with real servers.</summary>
 public sealed class S3TargetTests : IDisposable
 {
-    private static readonly DateTimeOffset Now = DateTimeOffset.UtcNow;
-
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvctl-test-");
-    private readonly X509Certificate2 _ca = Certificate("ca", issuer: null);
+    private readonly RaftStoreTestCertificates _ca = new();
     private readonly Dictionary<string, string?> _variables = new() { ["AWS_ROLE_ARN"] = "arn:aws:iam::123456789012:role/backups" };
 
     public S3TargetTests()
     {
-        File.WriteAllText(_variables["AWS_CA_BUNDLE"] = CaPath, _ca.ExportCertificatePem());
+        File.Copy(_ca.CaFile, _variables["AWS_CA_BUNDLE"] = CaPath);
         File.WriteAllText(_variables["AWS_WEB_IDENTITY_TOKEN_FILE"] = TokenPath, FakeS3.Token + "\n");
     }
 
@@ -104,16 +102,16 @@ public sealed class S3TargetTests : IDisposable
     });
 
     [Theory]
-    [InlineData(false, "127.0.0.2", 1, "is for another host name")]
-    [InlineData(true, "127.0.0.2", 1, "is for another host name")]
-    [InlineData(false, "127.0.0.1", -1, "has expired")]
-    [InlineData(true, "127.0.0.1", -1, "has expired")]
-    public async Task Certificate_NotValid_SaysWhy(bool isCaIntermediate, string address, int days, string error)
+    [InlineData(false, "127.0.0.2", false, "is for another host name")]
+    [InlineData(true, "127.0.0.2", false, "is for another host name")]
+    [InlineData(false, "127.0.0.1", true, "has expired")]
+    [InlineData(true, "127.0.0.1", true, "has expired")]
+    public async Task Certificate_NotValid_SaysWhy(bool isCaIntermediate, string address, bool isExpired, string error)
     {
-        using X509Certificate2 ca = Certificate("issuing", isCaIntermediate ? _ca : null), certificate = Certificate(address, ca, days);
-        await File.WriteAllTextAsync(CaPath, ca.ExportCertificatePem());
+        using RaftStoreTestCertificates ca = new("issuing", isCaIntermediate ? _ca : null);
+        File.Copy(ca.CaFile, CaPath, overwrite: true);
 
-        await RunAsync(certificate, s3 =>
+        await RunAsync(ca.IssueFiles("s3", address, isExpired), s3 =>
         {
             using S3Target target = Open(s3);
             Assert.Contains(error, Failure(() => target.Delete("a/file")), StringComparison.Ordinal);
@@ -123,13 +121,13 @@ public sealed class S3TargetTests : IDisposable
     [Fact]
     public Task Files_CorrectedAfterAFailure_AreReadAgain() => RunAsync(s3 =>
     {
-        using X509Certificate2 other = Certificate("other", issuer: null);
-        File.WriteAllText(CaPath, other.ExportCertificatePem());
+        using RaftStoreTestCertificates other = new();
+        File.Copy(other.CaFile, CaPath, overwrite: true);
         File.WriteAllText(TokenPath, "expired");
         using S3Target target = Open(s3);
         Assert.Contains($"unknown CA. Add that CA to {CaPath}", Failure(() => target.Delete("a/file")), StringComparison.Ordinal);
 
-        File.AppendAllText(CaPath, "\n" + _ca.ExportCertificatePem());
+        File.AppendAllText(CaPath, File.ReadAllText(_ca.CaFile));
         Assert.Contains("403 AccessDenied", Failure(() => target.Delete("a/file")), StringComparison.Ordinal);
 
         File.WriteAllText(TokenPath, FakeS3.Token);
@@ -157,26 +155,15 @@ public sealed class S3TargetTests : IDisposable
         return content;
     }
 
-    /// <param name="name">A server's IP address, or the name of a CA.</param>
-    private static X509Certificate2 Certificate(string name, X509Certificate2? issuer, int days = 1)
-    {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        CertificateRequest request = new("CN=" + name, key, HashAlgorithmName.SHA256);
-        SubjectAlternativeNameBuilder names = new();
-        names.AddIpAddress(IPAddress.TryParse(name, out IPAddress? address) ? address : IPAddress.Any);
-        request.CertificateExtensions.Add(address is null ? new X509BasicConstraintsExtension(true, false, 0, true) : names.Build());
-        return issuer is null ? request.CreateSelfSigned(Now.AddDays(-2), Now.AddDays(days))
-            : request.Create(issuer, Now.AddDays(-2), Now.AddDays(days), RandomNumberGenerator.GetBytes(16)).CopyWithPrivateKey(key);
-    }
-
     /// <summary>A target blocks, so the test gets a thread of its own.</summary>
-    private static async Task RunAsync(X509Certificate2 certificate, Action<FakeS3> test)
+    private static async Task RunAsync(TlsPaths server, Action<FakeS3> test)
     {
+        using var certificate = X509Certificate2.CreateFromPemFile(server.Certificate, server.Key);
         await using FakeS3 s3 = await FakeS3.StartAsync(certificate);
         await Task.Factory.StartNew(() => test(s3), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
-    private Task RunAsync(Action<FakeS3> test) => RunAsync(Certificate("127.0.0.1", _ca), test);
+    private Task RunAsync(Action<FakeS3> test) => RunAsync(_ca.IssueFiles("s3", "127.0.0.1"), test);
 
     private S3Target Open(FakeS3 s3, DateTime? versionAt = null)
     {

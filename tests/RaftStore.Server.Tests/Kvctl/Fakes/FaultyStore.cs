@@ -1,23 +1,25 @@
+using System.Collections.Specialized;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using System.Web;
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using static RaftStore.Kvctl.Tests.Fakes.RecordedStore;
 
 namespace RaftStore.Kvctl.Tests.Fakes;
 
-/// <summary>A store in memory that serves the requests of <c>check</c>, and can return wrong results.</summary>
+/// <summary>Serves the requests of <c>check</c> from a real state machine, and can return wrong results.</summary>
 internal sealed class FaultyStore : IDisposable
 {
     private readonly ScriptedServer _server;
     private readonly TaskCompletionSource _written = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _lock = new();
-    private readonly SortedDictionary<string, (string Value, long Revision)> _content = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, (string Value, long Revision)> _before = new(StringComparer.Ordinal);
-    private readonly List<(long Revision, string Key, string? Value)> _changes = [];
+    private readonly RecordedStore _store = new(() => 0);
     private readonly Func<int, bool> _lies;
     private readonly string _others;
-    private long _revision;
     private int _reads;
+    private bool _isDisposed;
 
     /// <param name="lies">Whether the n-th read of a key returns its previous value.</param>
     /// <param name="others">The other members that it reports.</param>
@@ -46,160 +48,162 @@ internal sealed class FaultyStore : IDisposable
         {
             lock (_lock)
             {
-                return _content.Count;
+                return _store.Keys.Count;
             }
         }
     }
 
-    public void Dispose() => _server.Dispose();
+    private string RevisionHeader => $"RaftStore-Revision: {_store.Revision}";
+
+    public void Dispose()
+    {
+        _server.Dispose();
+        lock (_lock)
+        {
+            _isDisposed = true;
+            _store.Dispose();
+        }
+    }
+
+    private static string Tag(long revision) => $"\"{revision}\"";
+
+    private static string ToJson(KvItem item) =>
+        $$"""{"key":"{{Convert.ToBase64String(item.Key.Span)}}","value":"{{Convert.ToBase64String(item.Value.Span)}}","""
+        + $$"""
+            "createRevision":{{item.CreateRevision}},"modRevision":{{item.ModRevision}},"version":{{item.Version}}}
+            """;
 
     private Reply Respond(ScriptedRequest request)
     {
         lock (_lock)
         {
-            (string path, _, string query) = request.Target.Split('?', 2) is [var first, var second]
-                ? (first, '?', second) : (request.Target, '?', string.Empty);
+            if (_isDisposed)
+            {
+                return Reply.Empty(503);
+            }
+
+            string[] target = request.Target.Split('?', 2);
+            string path = target[0];
+            NameValueCollection query = HttpUtility.ParseQueryString(target.ElementAtOrDefault(1) ?? "");
             return Intercept?.Invoke(request) ?? path switch
             {
                 "/v1/cluster" => Reply.Json(200,
                     $$"""{"clusterId":"c","leader":"n1","term":1,"commitIndex":1,"members":["""
                         + $$"""{"id":"1","name":"n1","role":"voter","client":"{{Endpoint.GetLeftPart(UriPartial.Authority)}}"}{{_others}}]}"""),
                 "/v1/status" => Reply.Json(200, """{"name":"n1","appliedIndex":7,"version":"0","stateHash":{"index":7,"hash":"aa"}}"""),
-                "/v1/watch" => Watch(long.Parse(HttpUtility.ParseQueryString(query)["from_revision"]!, CultureInfo.InvariantCulture)),
+                "/v1/watch" => Watch(long.Parse(query["from_revision"]!, CultureInfo.InvariantCulture)),
                 "/v1/txn" => Transact(JsonElement.Parse(request.Body)),
-                "/v1/kv" => Many(request, HttpUtility.ParseQueryString(query)),
-                _ when path.StartsWith("/v1/kv/", StringComparison.Ordinal) => One(request, Uri.UnescapeDataString(path["/v1/kv/".Length..]),
-                    HttpUtility.ParseQueryString(query)["revision"] is not null),
-                _ => Reply.Problem(404, "not-found", null),
+                _ when !path.StartsWith("/v1/kv", StringComparison.Ordinal) => Reply.Problem(404, "not-found", null),
+                _ when query["revision"] is not null => Reply.Problem(410, "compacted", null),
+                "/v1/kv" => Many(request, query),
+                _ when request.Method == "GET" => Get(KeyOf(path)),
+                _ => Change(request, KeyOf(path)),
             };
         }
+
+        static string KeyOf(string path) => Uri.UnescapeDataString(path["/v1/kv/".Length..]);
     }
 
-    private Reply Many(ScriptedRequest request, System.Collections.Specialized.NameValueCollection query)
+    private Reply Many(ScriptedRequest request, NameValueCollection query)
     {
-        string start = query["start"] ?? query["prefix"] ?? string.Empty;
-        string end = query["end"] ?? start + "\uFFFF";
-        KeyValuePair<string,
-            (string Value,
-            long Revision)>[] found = [.. _content.Where(pair => string.CompareOrdinal(pair.Key, start) >= 0 && string.CompareOrdinal(pair.Key, end) < 0)];
+        byte[] start = Bytes(query["start"] ?? query["prefix"] ?? "");
+        KeyRange range = query["end"] is { } end ? KeyRange.Between(start, Bytes(end)) : KeyRange.Prefix(start);
+        KvItem[] found = [.. _store.Keys.Values.Where(item => range.Contains(item.Key.Span))];
         if (request.Method == "DELETE")
         {
-            Array.ForEach(found, pair => _content.Remove(pair.Key));
-            return Reply.Json(200, string.Create(CultureInfo.InvariantCulture, $"{{\"revision\":{++_revision},\"deleted\":{found.Length}}}"));
+            _store.Apply(new DeleteRangeCommand(range).Encode());
+            return Reply.Json(200, $$"""{"revision":{{_store.Revision}},"deleted":{{found.Length}}}""");
         }
 
-        if (query["revision"] is not null)
-        {
-            return Reply.Problem(410, "compacted", null);
-        }
-
-        string items = string.Join(',', found.Select(pair => Item(pair.Key, pair.Value.Value, pair.Value.Revision)));
-        return Reply.Json(200,
-            string.Create(CultureInfo.InvariantCulture, $"{{\"revision\":{_revision},\"count\":{found.Length},\"more\":false,\"items\":[{items}]}}"), Revision);
-    }
-
-    private void Write(string key, string value)
-    {
-        _content[key] = (value, _revision);
-        _changes.Add((_revision, key, value));
-        _written.TrySetResult();
+        string items = string.Join(',', found.Select(ToJson));
+        return Reply.Json(200, $$"""{"revision":{{_store.Revision}},"count":{{found.Length}},"more":false,"items":[{{items}}]}""", RevisionHeader);
     }
 
     /// <summary>What has changed since a revision. Then the connection ends, and the client asks again.</summary>
     private Reply Watch(long from)
     {
-        StringBuilder events = new(string.Create(CultureInfo.InvariantCulture, $"event: progress\nid: {from - 1}\ndata: {{\"revision\":{from - 1}}}\n\n"));
-        foreach ((long revision, string key, string? value) in _changes.Where(change => change.Revision >= from))
+        StringBuilder events = new($"event: progress\nid: {from - 1}\ndata: {{\"revision\":{from - 1}}}\n\n");
+        for (long revision = Math.Max(from, 2); revision <= _store.Revision; revision++)
         {
-            if (WatchesMissChanges && revision % 10 == 0 && revision < _changes[^1].Revision)
+            if (!WatchesMissChanges || revision % 10 != 0 || revision == _store.Revision)
             {
-                continue;
+                string changes = string.Join(',', ChangesAt(revision));
+                events.Append(CultureInfo.InvariantCulture, $"event: change\nid: {revision}\ndata: {{\"revision\":{revision},\"events\":[{changes}]}}\n\n");
             }
-
-            string item = Item(key, value ?? "", revision);
-            string type = value is null ? "delete" : "put";
-            events.Append(CultureInfo.InvariantCulture,
-                $"event: change\nid: {revision}\ndata: {{\"revision\":{revision},\"events\":[{{\"type\":\"{type}\",\"item\":{item}}}]}}\n\n");
         }
 
         return Reply.Binary(Encoding.UTF8.GetBytes(events.ToString()));
     }
 
-    private static string Item(string key, string value, long revision) =>
-        $$"""{"key":"{{Base64(key)}}","value":"{{Base64(value)}}","createRevision":{{revision}},"modRevision":{{revision}},"version":1}""";
+    private IEnumerable<string> ChangesAt(long revision)
+    {
+        Dictionary<string, KvItem> after = _store.At(revision);
+        foreach (KvItem item in after.Values.Where(item => item.ModRevision == revision))
+        {
+            yield return $$"""{"type":"put","item":{{ToJson(item)}}}""";
+        }
 
-    private static string Base64(string text) => Convert.ToBase64String(Encoding.UTF8.GetBytes(text));
+        foreach (KvItem item in _store.At(revision - 1).Values.Where(item => !after.ContainsKey(Text(item.Key))))
+        {
+            yield return $$"""{"type":"delete","item":{{ToJson(item with { Value = default, ModRevision = revision })}}}""";
+        }
+    }
 
     /// <summary>The only transaction that a check sends: one comparison, then a put or a get of the same key.</summary>
     private Reply Transact(JsonElement json)
     {
         JsonElement compare = json.GetProperty("compare")[0];
-        string key = Encoding.UTF8.GetString(compare.GetProperty("key").GetBytesFromBase64());
+        string key = Text(compare.GetProperty("key").GetBytesFromBase64());
         JsonElement wanted = compare.GetProperty("value");
-        bool exists = _content.TryGetValue(key, out (string Value, long Revision) held);
-        if (wanted.ValueKind == JsonValueKind.Number ? wanted.GetInt64() != held.Revision : wanted.GetBoolean() != exists)
+        bool exists = _store.Keys.TryGetValue(key, out KvItem held);
+        if (wanted.ValueKind == JsonValueKind.Number ? wanted.GetInt64() != held.ModRevision : wanted.GetBoolean() != exists)
         {
-            string item = exists ? Item(key, held.Value, held.Revision) : "";
-            return Reply.Json(200, string.Create(CultureInfo.InvariantCulture,
-                $"{{\"succeeded\":false,\"revision\":{_revision},\"responses\":[{{\"get\":{{\"items\":[{item}]}}}}]}}"));
+            string item = exists ? ToJson(held) : "";
+            return Reply.Json(200, $$$"""{"succeeded":false,"revision":{{{_store.Revision}}},"responses":[{"get":{"items":[{{{item}}}]}}]}""");
         }
 
-        _revision++;
-        Write(key, Encoding.UTF8.GetString(json.GetProperty("success")[0].GetProperty("put").GetProperty("value").GetBytesFromBase64()));
-        return Reply.Json(200, string.Create(CultureInfo.InvariantCulture, $"{{\"succeeded\":true,\"revision\":{_revision},\"responses\":[]}}"));
+        Put(key, json.GetProperty("success")[0].GetProperty("put").GetProperty("value").GetBytesFromBase64());
+        return Reply.Json(200, $$"""{"succeeded":true,"revision":{{_store.Revision}},"responses":[]}""");
     }
 
-    private Reply One(ScriptedRequest request, string key, bool isPast)
+    private Reply Get(string key)
     {
-        bool exists = _content.TryGetValue(key, out (string Value, long Revision) held);
-        if (request.Method == "GET")
+        if (!_store.Keys.TryGetValue(key, out KvItem held))
         {
-            if (isPast)
-            {
-                return Reply.Problem(410, "compacted", null);
-            }
-
-            if (_before.TryGetValue(key, out (string Value, long Revision) before) && _lies(++_reads))
-            {
-                return Reply.Binary(Encoding.UTF8.GetBytes(before.Value), Revision, Tag(before.Revision));
-            }
-
-            return exists ? Reply.Binary(Encoding.UTF8.GetBytes(held.Value), Revision, Tag(held.Revision)) : Reply.Json(404, "{}", Revision);
+            return Reply.Json(404, "{}", RevisionHeader);
         }
 
-        bool holds = request.Headers.TryGetValue("If-None-Match", out _) ? !exists : !request.Headers.TryGetValue("If-Match", out string? tag)
-            || (exists && (tag == "*" || tag == $"\"{held.Revision.ToString(CultureInfo.InvariantCulture)}\""));
-        if (!holds)
+        if (_store.At(held.ModRevision - 1).TryGetValue(key, out KvItem before) && _lies(++_reads))
         {
-            return Reply.Json(412, """{"outcome":"not-applied"}""", Revision, Tag(exists ? held.Revision : 0));
+            held = before;
         }
 
-        if (request.Method == "DELETE" && !exists)
+        return Reply.Binary(held.Value.ToArray(), RevisionHeader, "ETag: " + Tag(held.ModRevision));
+    }
+
+    private Reply Change(ScriptedRequest request, string key)
+    {
+        bool exists = _store.Keys.TryGetValue(key, out KvItem held);
+        bool mustNotExist = request.Headers.TryGetValue("If-None-Match", out _);
+        bool mismatches = request.Headers.TryGetValue("If-Match", out string? tag) && !(exists && (tag == "*" || tag == Tag(held.ModRevision)));
+        if ((mustNotExist && exists) || mismatches)
         {
-            return Reply.Json(200, JsonSerializer.Serialize(new Dictionary<string, long> { ["revision"] = _revision, ["deleted"] = 0 }));
+            return Reply.Json(412, """{"outcome":"not-applied"}""", RevisionHeader, "ETag: " + Tag(held.ModRevision));
         }
 
-        _before[key] = exists ? held : _before.GetValueOrDefault(key, ("nothing", 0));
-        _revision++;
         if (request.Method == "PUT")
         {
-            Write(key, request.BodyText);
-        }
-        else
-        {
-            _content.Remove(key);
-            _changes.Add((_revision, key, null));
+            Put(key, Bytes(request.BodyText));
+            return Reply.Json(200, $$"""{"revision":{{_store.Revision}},"version":{{_store.Keys[key].Version}}}""");
         }
 
-        if (_before[key].Revision == 0)
-        {
-            _before.Remove(key);
-        }
-
-        return Reply.Json(200, JsonSerializer.Serialize(new Dictionary<string, long> { ["revision"] = _revision, ["version"] = 1, ["deleted"] = 1 }));
+        _store.Apply(new DeleteRangeCommand(KeyRange.Only(Bytes(key))).Encode());
+        return Reply.Json(200, $$"""{"revision":{{_store.Revision}},"deleted":{{(exists ? 1 : 0)}}}""");
     }
 
-    private string Revision => "RaftStore-Revision: " + _revision.ToString(CultureInfo.InvariantCulture);
-
-    private static string Tag(long revision) => $"ETag: \"{revision.ToString(CultureInfo.InvariantCulture)}\"";
+    private void Put(string key, byte[] value)
+    {
+        _store.Apply(new PutCommand(Bytes(key), value).Encode());
+        _written.TrySetResult();
+    }
 }

@@ -34,7 +34,7 @@ internal sealed class EtcdTranslator(ulong clusterId, byte[] root, RandomStream 
     };
 
     /// <summary>The responses of one connection of a watch. The view may be behind the watch, or may have compacted its revision.</summary>
-    public List<WatchResponse> ReadChanges(KvView view, EtcdKeyRange range, long first, bool wantsPrevious)
+    public List<WatchResponse> ReadChanges(KvView view, EtcdKeyRange range, long first, bool wantsPrevious, long maxRevision = long.MaxValue)
     {
         if (first > view.Revision)
         {
@@ -48,8 +48,9 @@ internal sealed class EtcdTranslator(ulong clusterId, byte[] root, RandomStream 
 
         List<WatchMessage> messages = [];
         using KvReader reader = view.OpenReader();
-        long last = WatchHistory.Read(reader, new WatchQuery(ToRange(range.Key, range.End)) { WantsPrevious = wantsPrevious }, first - 1, messages).Revision;
-        Event[][] fragments = [.. messages.SelectMany(message => message.Changes).Select(ToMessage).Chunk(3)];
+        WatchQuery query = new(ToRange(range.Key, range.End)) { WantsPrevious = wantsPrevious };
+        long last = Math.Min(WatchHistory.Read(reader, query, first - 1, messages).Revision, maxRevision);
+        Event[][] fragments = [.. messages.SelectMany(message => message.Changes).Where(change => change.Item.ModRevision <= last).Select(ToMessage).Chunk(3)];
         List<WatchResponse> responses = [.. fragments.Select(events => new WatchResponse { Events = [.. events], Fragment = events != fragments[^1] })];
 
         // The connection may break after any fragment.

@@ -2,7 +2,8 @@ using System.Globalization;
 using RaftStore.Etcd;
 using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Mirroring;
-using static RaftStore.Kvctl.Tests.Mirroring.ModelStore;
+using static RaftStore.Kvctl.Tests.Fakes.RecordedStore;
+using static RaftStore.Kvctl.Tests.Mirroring.FaultyStore;
 
 namespace RaftStore.Kvctl.Tests.Mirroring;
 

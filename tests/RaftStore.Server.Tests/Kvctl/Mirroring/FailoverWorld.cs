@@ -4,7 +4,8 @@ using RaftStore.Kv.Tables;
 using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Mirroring;
 using RaftStore.Simulation.Time;
-using static RaftStore.Kvctl.Tests.Mirroring.ModelStore;
+using static RaftStore.Kvctl.Tests.Fakes.RecordedStore;
+using static RaftStore.Kvctl.Tests.Mirroring.FaultyStore;
 
 namespace RaftStore.Kvctl.Tests.Mirroring;
 
@@ -186,8 +187,8 @@ internal sealed class FailoverWorld : TimeProvider, IDisposable
         {
             < 60 when Primary.FailuresPerMille < 1000 => RunClient,
             >= 60 and < 80 => Standby.DeliverDelayed,
-            80 => () => Primary.Apply(CompactCommand.Encode(Primary.Revision)),
-            81 => () => Standby.Apply(CompactCommand.Encode(Standby.Revision)),
+            80 => Primary.Compact,
+            81 => Standby.Compact,
             82 or 83 => () => _clockErrorMs += _random.Between(0, 7_200_000) - 3_600_000,
             _ => null,
         };

@@ -1,35 +1,26 @@
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Kv;
 using RaftStore.Kv.Commands;
-using RaftStore.Kv.Reads;
-using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kvctl.Migration;
+using RaftStore.Kvctl.Tests.Fakes;
 using RaftStore.Simulation.Time;
-using static RaftStore.Kvctl.Tests.Mirroring.ModelStore;
 
 namespace RaftStore.Kvctl.Tests.Mirroring;
 
 /// <summary>The real state machine, behind a connection that loses, delays and repeats requests, and loses responses. Its calls complete synchronously, so a
 /// seed decides the whole run.</summary>
 /// <param name="nowMs">The cluster time.</param>
-internal sealed class FaultyStore(ulong clusterId, RandomStream random, Func<long> nowMs) : IEtcdClient, IDisposable
+internal sealed class FaultyStore(ulong clusterId, RandomStream random, Func<long> nowMs) : RecordedStore(nowMs), IEtcdClient
 {
     private const long Term = 1;
 
-    private readonly KvStore _store = new();
     private readonly EtcdTranslator _translator = new(clusterId, [], random);
-    private readonly Dictionary<long, Dictionary<string, KvItem>> _history = new() { [1] = [] };
     private readonly List<object> _delayed = [];
 
     public string Name => $"cluster {clusterId}";
 
-    public long Revision => _store.Current.Revision;
-
-    public LeasesView Leases => _store.Current.Table<LeasesView>();
-
-    public Dictionary<string, KvItem> Keys => At(Revision);
+    public LeasesView Leases => Store.Current.Table<LeasesView>();
 
     /// <summary>What the store tells about its protection. It checks nothing.</summary>
     public Protections Protections { get; set; }
@@ -40,28 +31,23 @@ internal sealed class FaultyStore(ulong clusterId, RandomStream random, Func<lon
     /// <summary>Runs before every call.</summary>
     public Action OnCall { get; set; } = () => { };
 
-    /// <summary>Runs after every new revision.</summary>
-    public Action OnRevision { get; set; } = () => { };
+    /// <summary>Whether a watch often stays behind the store.</summary>
+    public bool HasLateWatches { get; init; }
 
-    public void Dispose() => _store.Dispose();
+    /// <summary>Whether the caller may not list the leases.</summary>
+    public bool HidesLeases { get; init; }
 
-    /// <summary>The keys at a revision, even if the store has compacted it.</summary>
-    public Dictionary<string, KvItem> At(long revision) => _history[revision];
+    /// <summary>How many delayed transactions were refused by their comparison.</summary>
+    public int LateRefusals { get; private set; }
 
-    public KvResult Apply(ReadOnlyMemory<byte> command)
-    {
-        KvResult result = _store.Apply(_store.Current.AppliedIndex + 1, nowMs(), command.Span);
-        _store.Publish();
-        if (!_history.ContainsKey(Revision))
-        {
-            using KvReader reader = _store.Current.OpenReader();
-            _history[Revision] = reader.Read(new RangeQuery(KeyRange.From(default))).Items()
-                .ToDictionary(item => Text(item.Key), item => item with { Key = item.Key.ToArray(), Value = item.Value.ToArray() });
-            OnRevision();
-        }
+    public static RequestOp Put(string key, string value, long lease = 0) =>
+        new() { RequestPut = new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease } };
 
-        return result;
-    }
+    public static RequestOp Delete(string key, string end = "") =>
+        new() { RequestDeleteRange = new DeleteRangeRequest { Key = Bytes(key), RangeEnd = Bytes(end) } };
+
+    /// <summary>Drops the history before the current revision.</summary>
+    public void Compact() => Apply(CompactCommand.Encode(Revision));
 
     public long Grant(long ttlSeconds, long id = 0) => Apply(new GrantLeaseCommand(id, ttlSeconds * 1000).Encode()).Lease!.Value.Id;
 
@@ -73,7 +59,7 @@ internal sealed class FaultyStore(ulong clusterId, RandomStream random, Func<lon
     /// <summary>Does the leader's job of ending the leases whose time is over.</summary>
     public void ExpireLeases()
     {
-        if (_store.ExpiryMs(Term) <= nowMs())
+        if (Store.ExpiryMs(Term) <= NowMs)
         {
             Apply(new ExpireLeasesCommand(Term).Encode());
         }
@@ -85,7 +71,10 @@ internal sealed class FaultyStore(ulong clusterId, RandomStream random, Func<lon
         if (_delayed is [var late, ..])
         {
             _delayed.RemoveAt(0);
-            ExecuteUnheard(late);
+            if (ExecuteUnheard(late) is TxnResponse { Succeeded: false })
+            {
+                LateRefusals++;
+            }
         }
     }
 
@@ -96,10 +85,15 @@ internal sealed class FaultyStore(ulong clusterId, RandomStream random, Func<lon
         try
         {
             OnCall();
+            if (request is TxnRequest transaction)
+            {
+                Assert.Distinct(Validate(transaction, limit: 128).ToList());
+            }
+
             if (random.PerMille(FailuresPerMille))
             {
                 // The client either gives up, or sends the request again.
-                Action<object> fate = random.Below(3) switch { 0 => _delayed.Add, 1 => ExecuteUnheard, _ => _ => { } };
+                Action<object> fate = random.Below(3) switch { 0 => _delayed.Add, 1 => unheard => ExecuteUnheard(unheard), _ => _ => { } };
                 fate(request);
                 if (FailuresPerMille == 1000 || random.OneIn(2))
                 {
@@ -117,22 +111,49 @@ internal sealed class FaultyStore(ulong clusterId, RandomStream random, Func<lon
 
     public Task<Protections> ReadTransportAsync(CancellationToken cancellationToken) => Task.FromResult(Protections & ~Protections.Authentication);
 
-    public IRevisionFeed Watch(EtcdKeyRange range, RevisionAssembler assembler) => new PolledRevisionFeed(
-        assembler, first => random.PerMille(FailuresPerMille) ? [] : _translator.ReadChanges(_store.Current, range, first, assembler.WantsPrevious));
+    public IRevisionFeed Watch(EtcdKeyRange range, RevisionAssembler assembler) =>
+        new PolledRevisionFeed(assembler, first => ReadChanges(range, first, assembler.WantsPrevious));
 
-    private object Execute(object request) => request is EmptyRequest
-        ? new AuthStatusResponse { Enabled = Protections.HasFlag(Protections.Authentication) }
-        : _translator.Send(request, () => _store.Current, command => Apply(command))!;
+    /// <summary>Checks etcd's limit on the lengths of nested lists, and returns the keys that are put.</summary>
+    private static IEnumerable<string> Validate(TxnRequest request, int limit)
+    {
+        Assert.InRange(request.Success!.Count, 0, limit);
+        return request.Success.SelectMany(operation => operation switch
+        {
+            { RequestTxn: { } nested } => Validate(nested, limit - request.Success.Count),
+            { RequestPut: { } put } => [Text(put.Key)],
+            _ => [],
+        });
+    }
 
-    private void ExecuteUnheard(object request)
+    private List<WatchResponse> ReadChanges(EtcdKeyRange range, long first, bool wantsPrevious)
+    {
+        if (random.PerMille(FailuresPerMille) || (HasLateWatches && random.OneIn(3)))
+        {
+            return [];
+        }
+
+        long last = HasLateWatches ? first + random.Below(8) : Revision;
+        return _translator.ReadChanges(Store.Current, range, first, wantsPrevious, last);
+    }
+
+    private object Execute(object request) => request switch
+    {
+        EmptyRequest => new AuthStatusResponse { Enabled = Protections.HasFlag(Protections.Authentication) },
+        LeaseLeasesRequest when HidesLeases => throw new EtcdException("permission denied", StatusCode.PermissionDenied),
+        _ => _translator.Send(request, () => Store.Current, command => Apply(command))!,
+    };
+
+    /// <returns>Null if the store refused the request. Nobody waits for that error.</returns>
+    private object? ExecuteUnheard(object request)
     {
         try
         {
-            Execute(request);
+            return Execute(request);
         }
         catch (EtcdException)
         {
-            // Nobody waits for the response.
+            return null;
         }
     }
 }

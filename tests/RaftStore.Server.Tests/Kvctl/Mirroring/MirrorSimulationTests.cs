@@ -6,7 +6,7 @@ using RaftStore.Kvctl.Mirroring;
 using RaftStore.Simulation;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
-using static RaftStore.Kvctl.Tests.Mirroring.ModelStore;
+using static RaftStore.Kvctl.Tests.Fakes.RecordedStore;
 
 namespace RaftStore.Kvctl.Tests.Mirroring;
 

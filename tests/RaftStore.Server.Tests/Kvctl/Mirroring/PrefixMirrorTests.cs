@@ -1,11 +1,14 @@
 using RaftStore.Etcd;
+using RaftStore.Kv;
 using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Mirroring;
-using static RaftStore.Kvctl.Tests.Mirroring.ModelStore;
+using RaftStore.Simulation.Time;
+using static RaftStore.Kvctl.Tests.Fakes.RecordedStore;
+using static RaftStore.Kvctl.Tests.Mirroring.FaultyStore;
 
 namespace RaftStore.Kvctl.Tests.Mirroring;
 
-/// <summary>The mirror between two model stores, with seeded writes, compactions, crashes, zombies, and lost or late requests. Its invariant is checked at
+/// <summary>The mirror between two stores, with seeded writes, compactions, crashes, zombies, and lost or late requests. Its invariant is checked at
 /// every revision of the destination.</summary>
 public sealed class PrefixMirrorTests
 {
@@ -17,9 +20,10 @@ public sealed class PrefixMirrorTests
         HashSet<string> covered = [];
         for (int seed = 1; seed <= Seeds; seed++)
         {
-            World world = new(seed, covered);
+            using World world = new(seed, covered);
             await world.DisturbAsync(steps: 150);
             await world.ConvergeAsync();
+            world.RewriteKeys();
             await world.PromoteAsync();
         }
 
@@ -36,7 +40,7 @@ public sealed class PrefixMirrorTests
     [InlineData(true, true)]
     public async Task Mirror_ForeignWrite_StopsUntilItIsReset(bool isDelete, bool isCompactedWhileDown)
     {
-        World world = new(seed: 1, []);
+        using World world = new(seed: 1, []);
         world.From.Write(Put("p/kept", "1"));
         PrefixMirror mirror = await world.ConvergeAsync();
         world.To.OnRevision = () => { };
@@ -44,7 +48,8 @@ public sealed class PrefixMirrorTests
         if (isCompactedWhileDown)
         {
             world.To.Write(Put("other", "1"));
-            (world.To.CompactedRevision, mirror) = (world.To.Revision, world.Start());
+            world.To.Compact();
+            mirror = world.Start();
         }
 
         Assert.Contains(isDelete ? "'p/kept'" : "'p/foreign'", await StopOfAsync(mirror), StringComparison.Ordinal);
@@ -58,15 +63,15 @@ public sealed class PrefixMirrorTests
     [Fact]
     public async Task Mirror_FarBehindAndDestinationCompacted_ReplaysTheChangesWithoutASplit()
     {
-        World world = new(seed: 1, []);
+        using World world = new(seed: 1, []);
         await world.ConvergeAsync();
         for (int i = 0; i < 100; i++)
         {
             world.From.Write(Put($"p/new/{i}", "1"));
         }
 
-        world.To.CompactedRevision = world.To.Revision + 1;
         world.To.Write(new RequestOp { RequestPut = new PutRequest { Key = Bytes("__mirror/p/"), IgnoreValue = true } });
+        world.To.Compact();
 
         await world.ConvergeAsync(allowsSplit: false);
     }
@@ -74,28 +79,28 @@ public sealed class PrefixMirrorTests
     [Fact]
     public async Task Mirror_ForeignPutHiddenByACompaction_StopsAndKeepsTheKey()
     {
-        World world = new(seed: 1, []);
+        using World world = new(seed: 1, []);
         await world.ConvergeAsync();
         world.To.OnRevision = () => { };
 
         // The mirror wrote once more, and died before it saw the foreign put.
         world.To.Write(Put("p/foreign", "1"));
         await world.Destination.UpdateAsync((current, _) => current, default);
-        world.To.CompactedRevision = world.To.Revision;
+        world.To.Compact();
 
         Assert.Contains("'p/foreign'", await StopOfAsync(world.Start()), StringComparison.Ordinal);
-        Assert.Contains("p/foreign", world.To.At(world.To.Revision).Keys);
+        Assert.Contains("p/foreign", world.To.Keys.Keys);
     }
 
     [Fact]
     public async Task Compare_IdlePrefixOfASourceWithoutHistory_Succeeds()
     {
-        World world = new(seed: 1, []);
+        using World world = new(seed: 1, []);
         await world.ConvergeAsync();
         world.From.OnCall = () =>
         {
             world.From.Write(Put("q/busy", "1"));
-            world.From.CompactedRevision = world.From.Revision;
+            world.From.Compact();
         };
 
         MirrorComparison result = await MirrorCutover.CompareAsync(new MirrorSource(world.From, Bytes("p/")), world.Destination, isIdle: true, default);
@@ -106,7 +111,7 @@ public sealed class PrefixMirrorTests
     [Fact]
     public async Task Compare_AfterThePromotion_ShowsLateWritesToTheSource()
     {
-        World world = new(seed: 1, []);
+        using World world = new(seed: 1, []);
         await world.PromoteAsync();
 
         MirrorComparison result = await MirrorCutover.CompareAsync(new MirrorSource(world.From, Bytes("p/")), world.Destination, isIdle: false, default);
@@ -117,29 +122,30 @@ public sealed class PrefixMirrorTests
     [Fact]
     public async Task Mirror_DeletedKeysAroundTheCheckpoints_KeepsTheCheckpoints()
     {
-        World world = new(seed: 2, []);
+        using World world = new(seed: 2, []);
         await world.ConvergeAsync();
         world.From.Write(Delete("\0", "\0"));
 
         await world.ConvergeAsync();
 
-        Assert.Equal(["__mirror/", "__mirror/a", "__mirror/z"], world.To.At(world.To.Revision).Keys);
+        Assert.Equal(["__mirror/", "__mirror/a", "__mirror/z"], world.To.Keys.Keys);
     }
 
     [Fact]
     public async Task Mirror_OtherSourceOrKeysInTheDestination_ChangesNothing()
     {
-        World world = new(seed: 1, []);
+        using World world = new(seed: 1, []);
         await world.ConvergeAsync();
         long before = world.To.Revision;
+        using FaultyStore other = world.CreateStore(clusterId: 3), emptied = world.CreateStore(clusterId: 1);
 
-        Assert.Contains("the source is cluster 0000000000000003", await StopOfAsync(From(new ModelStore(3, new Random(1)))), StringComparison.Ordinal);
-        Assert.Contains("has gone back", await StopOfAsync(From(new ModelStore(1, new Random(1)))), StringComparison.Ordinal);
+        Assert.Contains("the source is cluster 0000000000000003", await StopOfAsync(From(other)), StringComparison.Ordinal);
+        Assert.Contains("has gone back", await StopOfAsync(From(emptied)), StringComparison.Ordinal);
         Assert.Contains("the same cluster", await StopOfAsync(From(world.To)), StringComparison.Ordinal);
         Assert.Contains("already has keys", await StopOfAsync(From(world.From, "p/1")), StringComparison.Ordinal);
         Assert.Equal(before, world.To.Revision);
 
-        PrefixMirror From(ModelStore store, string prefix = "p/") =>
+        PrefixMirror From(FaultyStore store, string prefix = "p/") =>
             new(new MirrorSource(store, Bytes(prefix)), new MirrorDestination(world.To, Bytes(prefix)), new MirrorOptions("other", AllowsSplit: true));
     }
 
@@ -180,7 +186,7 @@ public sealed class PrefixMirrorTests
     })).Message;
 
     /// <summary>Two stores, their writers and a clock. Odd seeds mirror <c>p/</c>, and even seeds all keys.</summary>
-    private sealed class World : TimeProvider
+    private sealed class World : TimeProvider, IDisposable
     {
         private const long MaxTransactionBytes = 1200;
 
@@ -188,7 +194,7 @@ public sealed class PrefixMirrorTests
 
         private readonly int _seed;
         private readonly HashSet<string> _covered;
-        private readonly Random _random;
+        private readonly RandomStream _random;
         private readonly string _prefix;
 
         /// <summary>When each revision of the source was written.</summary>
@@ -202,22 +208,34 @@ public sealed class PrefixMirrorTests
 
         public World(int seed, HashSet<string> covered)
         {
-            (_seed, _covered, _random, _prefix) = (seed, covered, new Random(seed), seed % 2 == 1 ? "p/" : "");
-            From = new ModelStore(1, _random) { OnRevision = () => _writtenAtMs.Add(_nowMs) };
-            To = new ModelStore(2, _random);
+            _seed = seed;
+            _covered = covered;
+            _random = new RandomStream((ulong)seed, "mirror");
+            _prefix = seed % 2 == 1 ? "p/" : "";
+            From = CreateStore(clusterId: 1);
+            From.OnRevision = () => _writtenAtMs.Add(_nowMs);
+            To = CreateStore(clusterId: 2);
             To.Write(Put("__mirror/a", "another mirror's"), Put(_prefix == "" ? "__mirror/z" : "q/1", "not the mirror's"));
             To.OnRevision = CheckRevision;
             Destination = new MirrorDestination(To, Bytes(_prefix));
-            From.Write(Enumerable.Range(0, 80).Select(_ => RandomPut()));
+            From.Write(RandomKeys(80).Select(RandomPut));
         }
 
-        public ModelStore From { get; }
+        public FaultyStore From { get; }
 
-        public ModelStore To { get; }
+        public FaultyStore To { get; }
 
         public MirrorDestination Destination { get; }
 
         public override DateTimeOffset GetUtcNow() => DateTimeOffset.FromUnixTimeMilliseconds(_nowMs);
+
+        public FaultyStore CreateStore(ulong clusterId) => new(clusterId, _random, () => _nowMs) { HasLateWatches = true, HidesLeases = true };
+
+        public void Dispose()
+        {
+            From.Dispose();
+            To.Dispose();
+        }
 
         public PrefixMirror Start() => new(new MirrorSource(From, Bytes(_prefix)), Destination, new MirrorOptions($"{++_starts}", _allowsSplit)
         {
@@ -229,18 +247,18 @@ public sealed class PrefixMirrorTests
 
         public async Task DisturbAsync(int steps)
         {
-            (From.FailureRate, To.FailureRate, From.OnCall, To.OnCall) = (0.02, 0.03, Disturb, Disturb);
+            (From.FailuresPerMille, To.FailuresPerMille, From.OnCall, To.OnCall) = (20, 30, Disturb, Disturb);
             List<PrefixMirror> mirrors = [];
             for (int step = 0; step < steps; step++)
             {
                 // An old mirror is either dead, or a zombie that continues later.
-                if (mirrors.Count == 0 || _random.Next(25) == 0)
+                if (mirrors.Count == 0 || _random.OneIn(25))
                 {
-                    mirrors = [.. mirrors.TakeLast(_random.Next(2)), Start()];
+                    mirrors = [.. mirrors.TakeLast(_random.Below(2)), Start()];
                 }
 
                 Disturb();
-                PrefixMirror mirror = mirrors[_random.Next(4) == 0 ? 0 : ^1];
+                PrefixMirror mirror = mirrors[_random.OneIn(4) ? 0 : ^1];
                 try
                 {
                     await mirror.StepAsync(default);
@@ -257,9 +275,13 @@ public sealed class PrefixMirrorTests
                 }
             }
 
-            (From.FailureRate, To.FailureRate, From.OnCall, To.OnCall) = (0, 0, () => { }, () => { });
+            (From.FailuresPerMille, To.FailuresPerMille, From.OnCall, To.OnCall) = (0, 0, () => { }, () => { });
             Cover("late request refused", To.LateRefusals > 0);
         }
+
+        /// <summary>Writes a revision that is too large for the watch, but changes only one value.</summary>
+        public void RewriteKeys() =>
+            From.Write([.. From.Keys.Take(100).Select(item => Put(item.Key, Text(item.Value.Value), item.Value.Lease)), Put("p/rewritten", "1")]);
 
         /// <summary>Runs a new mirror without faults until it has caught up.</summary>
         public async Task<PrefixMirror> ConvergeAsync(bool allowsSplit = true)
@@ -289,42 +311,55 @@ public sealed class PrefixMirrorTests
             Assert.Contains("promoted", await StopOfAsync(Start()), StringComparison.Ordinal);
 
             Cover("lease started", await new LeasePromotion(Destination, fenced).RunAsync(_ => { }, default) > 0);
-            foreach ((string key, KeyValue copy) in To.At(To.Revision).Where(item => item.Value.Lease != 0))
+            foreach ((string key, KvItem copy) in To.Keys.Where(item => item.Value.Lease != 0))
             {
-                long ttl = From.Leases[From.At(fenced.Revision)[key].Lease];
-                Assert.InRange(To.Leases[copy.Lease], ttl, ttl * 1.07);
+                long ttlMs = From.Leases.Find(From.At(fenced.Revision)[key].Lease)!.TtlMs;
+                Assert.InRange(To.Leases.Find(copy.Lease)!.TtlMs, ttlMs, ttlMs * 1.07);
             }
         }
 
         private void Disturb()
         {
-            _nowMs += _random.Next(1, 200);
-            Action? action = _random.Next(300) switch
+            _nowMs += _random.Between(1, 199);
+            Action? action = _random.Below(300) switch
             {
-                < 40 => () => From.Write(Enumerable.Range(0, _random.Next(1, 5)).Select(_ => _random.Next(4) == 0 ? Delete(RandomKey()) : RandomPut())),
-                < 42 => () => From.Write(Enumerable.Range(0, _random.Next(20, 70)).Select(_ => RandomPut())),
+                < 40 => () => From.Write(RandomKeys(1 + _random.Below(4)).Select(key => _random.OneIn(4) ? Delete(key) : RandomPut(key))),
+                < 42 => () => From.Write(RandomKeys(20 + _random.Below(50)).Select(RandomPut)),
                 < 44 => () => From.Write(Delete(RandomKey(), "p/5")),
-                < 46 => () => From.Revoke(From.Leases.Keys.FirstOrDefault(-1)),
-                < 49 => () => From.CompactedRevision = From.Revision,
-                < 50 => () => To.CompactedRevision = To.Revision,
+                < 46 => () => From.Revoke(From.Leases.All.Select(lease => lease.Id).FirstOrDefault(-1)),
+                < 49 => From.Compact,
+                < 50 => To.Compact,
                 < 60 => To.DeliverDelayed,
                 _ => null,
             };
             action?.Invoke();
         }
 
-        private string RandomKey() => Folders[_random.Next(Folders.Length)] + _random.Next(60);
+        private string RandomKey() => Folders[_random.Below(Folders.Length)] + _random.Below(60);
 
-        private RequestOp RandomPut()
+        private IEnumerable<string> RandomKeys(int maxCount) => Enumerable.Range(0, maxCount).Select(_ => RandomKey()).Distinct();
+
+        /// <summary>Every ten revisions have a lease of their own. It is granted only at their start, so a revoked one stays away.</summary>
+        private RequestOp RandomPut(string key)
         {
-            long lease = _random.Next(4) == 0 ? 1 + (From.Revision / 10) : 0;
-            lease = lease == 0 || From.Leases.ContainsKey(lease) || (From.Revision % 10 < 2 && From.Leases.TryAdd(lease, 33 * lease)) ? lease : 0;
-            return Put(RandomKey(), $"{_random.Next(1000)}", lease);
+            string value = $"{_random.Below(1000)}";
+            if (!_random.OneIn(4))
+            {
+                return Put(key, value);
+            }
+
+            long lease = 1 + (From.Revision / 10);
+            if (From.Leases.Find(lease) is null && From.Revision % 10 < 2)
+            {
+                From.Grant(ttlSeconds: 33 * lease, lease);
+            }
+
+            return Put(key, value, From.Leases.Find(lease)?.Id ?? 0);
         }
 
         private bool IsMirrored(string key) => key.StartsWith(_prefix, StringComparison.Ordinal) && !MirrorKeys.Contains(Bytes(key));
 
-        private string Contents(ModelStore store, long revision, byte[]? cursor = null) => string.Join(' ', store.At(revision)
+        private string Contents(FaultyStore store, long revision, byte[]? cursor = null) => string.Join(' ', store.At(revision)
             .Where(item => IsMirrored(item.Key) && (cursor is null || item.Value.Key.Span.SequenceCompareTo(cursor) < 0))
             .Select(item => $"{item.Key}={Text(item.Value.Value)}{(item.Value.Lease == 0 ? "" : "*")}"));
 
@@ -338,10 +373,12 @@ public sealed class PrefixMirrorTests
 
         private void CheckRevision()
         {
-            MirrorCheckpoint now = MirrorCheckpoint.Parse(To.At(To.Revision)["__mirror/" + _prefix].Value.Span)!;
+            MirrorCheckpoint now = MirrorCheckpoint.Parse(To.Keys["__mirror/" + _prefix].Value.Span)!;
             (string expected, string actual) = (Contents(From, now.Revision, now.Cursor), Contents(To, To.Revision, now.Cursor));
             Assert.True(expected == actual, $"seed {_seed}: at revision {now.Revision} the source has\n{expected}\nbut the copy has\n{actual}");
-            Assert.Equal(To.At(2), To.At(To.Revision).Where(item => !IsMirrored(item.Key) && item.Key != "__mirror/" + _prefix));
+            Assert.Equal(
+                To.At(2).Select(item => (item.Key, item.Value.ModRevision)),
+                To.Keys.Where(item => !IsMirrored(item.Key) && item.Key != "__mirror/" + _prefix).Select(item => (item.Key, item.Value.ModRevision)));
             Assert.True(now.Revision >= _last.Revision, $"seed {_seed}: the checkpoint went back");
             Assert.Equal(now.State == MirrorState.Copying, now.Cursor is not null);
             Assert.False(_last.IsPromoted && !now.IsPromoted, $"seed {_seed}: a mirror wrote after the promotion");

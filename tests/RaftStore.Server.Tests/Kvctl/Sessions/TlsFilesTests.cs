@@ -1,19 +1,18 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
-using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using RaftStore.Client;
+using RaftStore.Cluster.Settings;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Tests.Fakes;
+using RaftStore.Testing;
 
 namespace RaftStore.Kvctl.Tests.Sessions;
 
 /// <summary>The PEM loader that kvctl shares with the client.</summary>
 public sealed class TlsFilesTests : IDisposable
 {
-    private static readonly DateTimeOffset Now = DateTimeOffset.UtcNow;
-
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-tls-");
 
     public void Dispose() => _directory.Delete(recursive: true);
@@ -26,10 +25,12 @@ public sealed class TlsFilesTests : IDisposable
     [InlineData("namesake", "localhost", false)]
     public async Task CaFile_InKvctlAndInTheClient_TrustsOnlyWhatItsCaSigned(string trusted, string host, bool isAccepted)
     {
-        using X509Certificate2 root = Issue("root", issuer: null), intermediate = Issue("intermediate", root), server = Issue(host, intermediate, isCa: false);
-        using X509Certificate2 other = Issue(trusted == "namesake" ? "intermediate" : "sibling", root);
-        string ca = Write("ca.pem", (trusted switch { "root" => root, "intermediate" => intermediate, _ => other }).ExportCertificatePem());
-        var shown = SslStreamCertificateContext.Create(server, [intermediate], offline: true);
+        using RaftStoreTestCertificates root = new("root"), intermediate = new("intermediate", root);
+        using RaftStoreTestCertificates other = new(trusted == "namesake" ? "intermediate" : "sibling", root);
+        string ca = (trusted switch { "root" => root, "intermediate" => intermediate, _ => other }).CaFile;
+        TlsPaths server = intermediate.IssueFiles("server", host);
+        var shown = SslStreamCertificateContext.Create(X509Certificate2.CreateFromPemFile(server.Certificate, server.Key),
+            [X509CertificateLoader.LoadCertificateFromFile(intermediate.CaFile)], offline: true);
         SslClientAuthenticationOptions ofClient = null!;
         await using RaftStoreClient client = new(new RaftStoreClientOptions
         {
@@ -56,7 +57,7 @@ public sealed class TlsFilesTests : IDisposable
     [InlineData("--cert DIR/empty --key DIR/empty", "--cert 'DIR/empty' cannot be used: ")]
     public async Task File_Unusable_ExitsWith2AndNamesTheOption(string options, string message)
     {
-        Write("empty", "");
+        await File.WriteAllTextAsync(Path.Combine(_directory.FullName, "empty"), "");
 
         Shell.Ran ran = await Shell.RunAsync([new Uri("https://localhost:1")], ["get", "k", .. options.Split(' ').Select(Expand)]);
 
@@ -64,23 +65,6 @@ public sealed class TlsFilesTests : IDisposable
         Assert.StartsWith("kvctl: " + Expand(message), ran.Error, StringComparison.Ordinal);
 
         string Expand(string text) => text.Replace("DIR", _directory.FullName, StringComparison.Ordinal);
-    }
-
-    private static X509Certificate2 Issue(string name, X509Certificate2? issuer, bool isCa = true)
-    {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        CertificateRequest request = new($"CN={name}", key, HashAlgorithmName.SHA256);
-        SubjectAlternativeNameBuilder names = new();
-        names.AddDnsName(name);
-        request.CertificateExtensions.Add(names.Build());
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(isCa, false, 0, true));
-        if (issuer is null)
-        {
-            return request.CreateSelfSigned(Now.AddDays(-1), Now.AddDays(1));
-        }
-
-        using X509Certificate2 signed = request.Create(issuer, Now.AddDays(-1), Now.AddDays(1), Guid.NewGuid().ToByteArray());
-        return signed.CopyWithPrivateKey(key);
     }
 
     /// <summary>Whether a handshake with a server at localhost succeeds.</summary>
@@ -99,12 +83,5 @@ public sealed class TlsFilesTests : IDisposable
         near.Close();
         await Record.ExceptionAsync(() => serving);
         return refusal is null;
-    }
-
-    private string Write(string name, string text)
-    {
-        string path = Path.Combine(_directory.FullName, name);
-        File.WriteAllText(path, text);
-        return path;
     }
 }

@@ -1,23 +1,25 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
+using RaftStore.Testing.Network;
 
-namespace RaftStore.VersusEtcd.Tests;
+namespace RaftStore.Server.Tests.Transport;
 
-public sealed class DelayingRelayTests : IDisposable
+/// <summary>The relay with a delay, as the benchmark puts it between nodes.</summary>
+public sealed class TcpRelayTests : IDisposable
 {
     private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(50);
 
     private readonly TcpListener _target = new(IPAddress.Loopback, 0);
     private readonly TcpClient _caller = new();
-    private readonly DelayingRelay _relay;
+    private readonly TcpRelay _relay;
     private readonly CancellationTokenSource _deadline = new(TimeSpan.FromMinutes(2));
 
-    public DelayingRelayTests()
+    public TcpRelayTests()
     {
         _target.Start();
-        _relay = new(0, ((IPEndPoint)_target.LocalEndpoint).Port, Delay);
-        _caller.Connect(IPAddress.Loopback, _relay.Port);
+        _relay = new(0, ((IPEndPoint)_target.LocalEndpoint).Port, new RelayLink { Delay = Delay });
+        _caller.Connect(_relay.Address);
     }
 
     // Only a lower bound, which a slow machine cannot break.
@@ -49,6 +51,16 @@ public sealed class DelayingRelayTests : IDisposable
         await reading;
 
         Assert.True(received.ToArray().AsSpan().SequenceEqual(sent));
+    }
+
+    [Fact]
+    public async Task ResetAll_OpenConnection_EndsItWithAnError()
+    {
+        using TcpClient target = await _target.AcceptTcpClientAsync(_deadline.Token);
+
+        _relay.ResetAll();
+
+        await Assert.ThrowsAsync<IOException>(() => _caller.GetStream().ReadAsync(new byte[1], _deadline.Token).AsTask());
     }
 
     public void Dispose()
