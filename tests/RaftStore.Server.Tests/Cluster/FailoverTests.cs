@@ -9,7 +9,7 @@ public sealed class FailoverTests
     [Fact]
     public async Task Leader_KilledDuringWrites_LosesNothing()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(3);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);
         var history = new AcknowledgedHistory();
         using var load = new ClientLoad(cluster, history, seed: 11, clients: 6, keys: 12);
         load.Start();

@@ -70,7 +70,11 @@ public sealed class TestCluster : IDisposable
 
     /// <summary>Starts every node as a process with TLS, and turns authentication on. Each node's <see cref="TestNode.Http"/> is the user root.</summary>
     public static Task<TestCluster> StartSecuredAsync(int size, params string[] extraArguments) =>
-        StartAsync(new TestCluster(new ProcessLauncher(), size, isSecured: true, extraArguments));
+        StartSecuredAsync(new ProcessLauncher(), size, extraArguments);
+
+    /// <summary>Starts every node with TLS, and turns authentication on.</summary>
+    public static Task<TestCluster> StartSecuredAsync(ILauncher launcher, int size, params string[] extraArguments) =>
+        StartAsync(new TestCluster(launcher, size, isSecured: true, extraArguments));
 
     private static async Task<TestCluster> StartAsync(TestCluster cluster)
     {

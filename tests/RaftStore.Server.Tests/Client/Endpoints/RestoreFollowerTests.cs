@@ -107,7 +107,7 @@ public sealed class RestoreFollowerTests
     [Fact]
     public async Task Clients_RecoveredNextToASurvivor_FollowWhetherRunningOrNew()
     {
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
+        using TestCluster cluster = await TestCluster.StartSecuredAsync(Launchers.Any, 3);
         string connection = $"{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))};{cluster.RootLogin};Timeout=2m";
         await using RaftStoreClient running = new(connection);
         await using ILockHandle held = await running.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromHours(1) });

@@ -4,7 +4,7 @@ using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Client.Tests.Transport;
 
-/// <summary>Many calls at once, against server processes with TLS and users.</summary>
+/// <summary>Many calls at once, against servers with TLS and users.</summary>
 public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers>
 {
     /// <summary>A get with options is never batched.</summary>
@@ -90,7 +90,7 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
     public async Task Burst_LeaderIsKilled_EveryWriteIsAppliedOnce()
     {
         const int Puts = 3000;
-        using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
+        using TestCluster cluster = await TestCluster.StartSecuredAsync(Launchers.Any, 3);
         TestNode leader = await cluster.LeaderAsync();
         await using RaftStoreClient client = new($"{string.Join(',', cluster.Nodes.Select(one => one.ClientAddress))};{cluster.RootLogin};Timeout=2m");
         await client.PutAsync("n", "0");

@@ -26,7 +26,7 @@ public sealed class ProxyTests
     [Fact]
     public async Task Node_CountsItsListings_AndSendsClientsAwayWithoutALeader()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(2);
+        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 2);
         using HttpClient http = new() { BaseAddress = new(cluster.Nodes[0].ClientAddress), Timeout = Eventually.Deadline };
         await using RaftStoreClient client = Clients.Default([http.BaseAddress], options => (options.ClusterId, options.ExactlyOnce) = (null, false));
         await client.Txn().Put("a", "1").Put("b", "2").CommitAsync();
