@@ -11,6 +11,33 @@ public sealed class BrowserTests
 {
     private const string Markup = "<img src=x onerror=alert(1)>";
 
+    /// <summary>The one browser test that every CI run includes.</summary>
+    [Fact]
+    [Trait("Category", "Tools")]
+    public async Task Key_ChangedByTwoUsers_ShowsTheTimeAndAuthorOfEachVersion()
+    {
+        const string Time = @"\d:\d\d:\d\d .* ago";
+        Requires.Programs("chromium");
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        await SendAsync(node, "PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
+        await SendAsync(node, "PUT /v1/auth/users/ada", """{"password":"p","roles":["root"]}""");
+        await SendAsync(node, "POST /v1/auth/enable");
+        using HttpClient root = ClientOf(node, "root"), ada = ClientOf(node, "ada");
+        (await root.PutAsync("/v1/kv/color", new StringContent("red"))).EnsureSuccessStatusCode();
+        (await root.DeleteAsync("/v1/kv/color")).EnsureSuccessStatusCode();
+        (await ada.PutAsync("/v1/kv/color", new StringContent("blue"))).EnsureSuccessStatusCode();
+        await using Browser browser = await Browser.OpenAsync(node);
+        await LogInAsync(browser, "root", "p");
+
+        await browser.FollowAsync("Keys");
+        await browser.FollowAsync("color");
+
+        await Expect(browser.Card("Key")).ToContainTextAsync(new Regex($"Time.*{Time}Authoruser ada"));
+        await Expect(browser.Card("History").Locator("li > header")).ToHaveTextAsync(
+            [new Regex($"createduser ada.*{Time}"), new Regex($"deleteduser root.*{Time}"), new Regex($"createduser root.*{Time}")]);
+    }
+
     [Fact]
     public async Task NewUser_ThroughAFollower_FindsLeaderLagSizesHistoryAndLocks()
     {

@@ -36,7 +36,7 @@ export const read = (path, query) => get(path, { ...query, consistency: 'stale' 
 /** A key now, or at a moment. If the key does not exist, `bytes` is null, and `revision` is that of its deletion, or 0. */
 export async function readKey(key, at) {
   try {
-    const response = await request('v1/kv', { query: { key64: toBase64Url(key), at, consistency: 'stale' } });
+    const response = await request('v1/kv', { query: { key64: toBase64Url(key), at, consistency: 'stale' }, headers: { Prefer: 'author' } });
     const header = name => response.headers.get(`RaftStore-${name}`);
     const [authorKind, name] = (header('Author') ?? 'unknown').split(':');
     return {
