@@ -6,11 +6,15 @@
 #
 #   scripts/package.sh [--no-build] [--host-only]
 #   scripts/package.sh --libraries
+#   scripts/package.sh --stand-ins=DIR
 #
 #   --no-build    packages the programs that scripts/native.sh last published
 #   --host-only   on x64, leaves out arm64
 #   --libraries   only packs the libraries into dist/nuget, and updates
 #                 SHA256SUMS; this needs nothing but the .NET SDK
+#   --stand-ins   for tests: only builds and lints this machine's Debian package,
+#                 in DIR, from the files raftstore, kvctl and THIRD-PARTY-NOTICES
+#                 that are there
 #
 # Build a release on Debian 12: programs that are linked on a later system may
 # need a later glibc. As root, the script installs the tools that are missing.
@@ -20,21 +24,22 @@
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-only_libraries=false native_options=() archs=("$(host_arch)")
+only_libraries=false stand_ins='' native_options=() archs=("$(host_arch)")
 [[ ${archs[0]} == arm64 ]] || archs+=(arm64)
 for argument; do
   case $argument in
     --no-build) native_options=(--no-build) ;;
     --host-only) archs=("$(host_arch)") ;;
     --libraries) only_libraries=true ;;
+    --stand-ins=?*) stand_ins=$(cd "${argument#*=}" && pwd) ;;
     -h | --help) usage && exit 0 ;;
     *) die "$USAGE" "Unknown option '$argument'; see scripts/package.sh --help." ;;
   esac
 done
 
 readonly PROGRAMS=(raftstore kvctl)
-work=$BUILD_DIR/package
-dist=$work/dist share=$work/share host=$(native_dir "$(host_arch)")
+work=${stand_ins:-$BUILD_DIR/package}
+dist=$work/dist share=$work/share host=${stand_ins:-$(native_dir "$(host_arch)")}
 
 # Prints the files named $1 of the JavaScript libraries that the server embeds.
 vendored() { find "$REPO/src/RaftStore.Server" -path '*/ui/vendor/*' -name "$1" | sort; }
@@ -97,10 +102,11 @@ write_completions() {
   echo "complete -c raftstore -a '$words'" >"$fish/raftstore.fish"
 }
 
+# Archives the programs in directory $2, which are for architecture $1.
 write_archive() {
   local name=raftstore-$version-linux-$1
   mkdir "$work/$name"
-  cp -R "$(native_dir "$1")"/{raftstore,kvctl} "$share" "$REPO/LICENSE" "$work/THIRD-PARTY-NOTICES" "$REPO/deploy/debian/raftstore.service" "$work/$name"
+  cp -R "$2"/{raftstore,kvctl} "$share" "$REPO/LICENSE" "$work/THIRD-PARTY-NOTICES" "$REPO/deploy/debian/raftstore.service" "$work/$name"
   tar -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=go=rX -c "$name" | gzip -n >"$dist/$name.tar.gz"
 }
 
@@ -139,7 +145,7 @@ write_libraries() {
   projects=$(grep -l '<ShipAsPackage>' src/*/*.csproj | sed 's/.*/"&"/' | paste -s -d , -)
   echo "{ \"solution\": { \"path\": \"../RaftStore.sln\", \"projects\": [$projects] } }" >"$filter"
   say "Packing the libraries …"
-  quietly dotnet pack "$filter" -c Release -p:RunAnalyzers=false --output "$dist/nuget" "$@"
+  quietly dotnet pack "$filter" -c Release --output "$dist/nuget" "$@"
 }
 
 write_checksums() (
@@ -161,7 +167,7 @@ package() {
   write_completions
   for arch in "${archs[@]}"; do
     say "Packaging for $arch …"
-    write_archive "$arch"
+    write_archive "$arch" "$(native_dir "$arch")"
     write_deb "$arch"
   done
   say "Packing the .NET tool …"
@@ -171,6 +177,14 @@ package() {
   write_checksums
   rm -rf "$REPO/dist"
   mv "$dist" "$REPO/dist"
+}
+
+package_stand_ins() {
+  mkdir "$dist"
+  write_manuals
+  write_completions
+  write_archive "$(host_arch)" "$stand_ins"
+  write_deb "$(host_arch)"
 }
 
 require_dotnet
@@ -188,10 +202,17 @@ fi
 
 require_packages build-essential debhelper git jq lintian lowdown
 cd "$REPO"
-for arch in "${archs[@]}"; do scripts/native.sh "${native_options[@]}" "$arch" >&2; done
+if [[ -z $stand_ins ]]; then
+  for arch in "${archs[@]}"; do scripts/native.sh "${native_options[@]}" "$arch" >&2; done
+fi
 version=$("$host/raftstore" --version | cut -d + -f 1)
 runtimes=$(IFS=';' && echo "${archs[*]/#/linux-}")
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 export SOURCE_DATE_EPOCH
+if [[ -n $stand_ins ]]; then
+  # "quietly" writes its log there, and this run does not hold the lock of the checkout's directory.
+  BUILD_DIR=$stand_ins package_stand_ins
+  exit 0
+fi
 with_build_lock package
 du -h dist/*.* dist/nuget/* dist/SHA256SUMS
