@@ -216,14 +216,17 @@ build_with_progress() {
 # Builds into a new directory and then points "current" at it, so that nodes running from an earlier build keep the files
 # that they may still load.
 build_product_locked() {
-  local fingerprint generation log="$BUILD_DIR/build.log" started=$SECONDS why=""
+  local fingerprint generation log="$BUILD_DIR/build.log" started=$SECONDS
   fingerprint=$(source_fingerprint)
   if build_is_current "$fingerprint"; then
     return 0
   fi
 
-  [[ ! -e $BUILD_DIR/current ]] || why=" because its sources changed"
-  say "Building RaftStore (Release)$why; this takes a minute or two …"
+  if [[ -e $BUILD_DIR/current ]]; then
+    say "Building RaftStore again, because its sources changed …"
+  else
+    say "Building RaftStore. Once its packages are downloaded, this takes about a minute on two cores …"
+  fi
   if ! build_with_progress "$log" "$REPO/RaftStore.Product.slnf" -c Release -clp:NoSummary; then
     cat "$log" >&2
     die "$WRAPPER_FAILED" "The build failed; its output is above and in $log."

@@ -42,7 +42,7 @@ publish() {
   for program in raftstore kvctl; do
     say "Publishing $program for $arch …"
     # The native compiler's packages depend on the platform, so they stay out of the lock files in git.
-    if ! dotnet publish "$REPO/src/$program" -c Release "${target[@]}" -p:PublishAot=true -p:RunAnalyzers=false \
+    if ! dotnet publish "$REPO/src/$program" -c Release "${target[@]}" -p:PublishAot=true \
       -p:NuGetLockFilePath=obj/native.lock.json -p:RestoreLockedMode=false -o "$out" -nologo -v minimal >"$log" 2>&1 ||
       grep -qE 'warning( [A-Z]+[0-9]+)? ?:|will always throw' "$log"; then
       cat "$log" >&2
