@@ -1,10 +1,15 @@
 #!/usr/bin/env bash
-# Runs RaftStore with real programs, and installs those that are missing. All
-# suites together take up to an hour on two cores.
+# Runs the tests that are too slow for every change: the release, the native
+# build, and RaftStore with real programs. It installs those that are missing.
+# A suite that fails does not stop the others, and a table of results comes last.
 #
 #   scripts/integration.sh [SUITE...]
 #
-#   Dashboard     the dashboard in Chromium; SCREENSHOTS=DIR saves its pages
+#   Release       scripts/package.sh builds a release into dist/
+#   Install       follows docs/install.md with the package in dist/, on three
+#                 Debian systems with systemd; needs root
+#   Native        the default tests of whole clusters, on the native build
+#   Extended      the extended tests (tests/README.md), on the native build
 #   Backups       backups to MinIO, SeaweedFS, Garage and rclone, from
 #                 conda-forge: restores, TLS, versioning, Object Lock, web
 #                 identity, and targets that hang, die or fill up
@@ -13,6 +18,7 @@
 #   Costs         searches for requests that cost more than their estimate, for
 #                 SEARCH_SECONDS=N (300) from SEED=N; SCENARIO=TEXT repeats one;
 #                 needs the native build, so it runs only if named
+#   Dashboard     the dashboard in Chromium; SCREENSHOTS=DIR saves its pages
 #   Differential  random calls to etcd and to RaftStore must get equal responses;
 #                 SEED=N and SEQUENCES=N choose them
 #   Failover      leaders die, proxies restart, and links are reset under CPU
@@ -33,8 +39,6 @@
 #                 certificates, nginx and HAProxy; needs root
 #   Monitoring    Prometheus scrapes a cluster, and runs our alerts and queries;
 #                 traces arrive over OTLP
-#   Install       follows docs/install.md on three Debian systems with systemd;
-#                 needs root and scripts/package.sh, so it runs only if named
 #   Upgrade       a rolling upgrade to a next version that only this suite
 #                 builds, and the way back
 #   Vault         Vault moves its storage from Consul, and fails over
@@ -47,36 +51,65 @@
 # which needs micromamba, and etcd and Prometheus from Debian unstable; all go
 # into .build/tools. As root on Debian, apt-get installs the small tools.
 # A test whose program is still missing is skipped, and says so.
-# RAFTSTORE=PATH runs another build of the server in Costs, Fleet, Helm,
-# Hostile, Kubernetes, Pods and Zones. For Costs, Fleet and Hostile, the default
-# is to make the native build with scripts/native.sh.
+# RAFTSTORE=PATH names the server that the tests start. Without it, the suites
+# that need the native build share one, which scripts/native.sh makes.
+# The reports (TRX) stay in .build/integration.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+# A suite's name, whether it runs by default or only if named, who may run it, and its steps. Each step is a function below.
+readonly SUITES='
+Release       default  anyone  build_release
+Install       default  root    need_release need_debian_image test_suite
+Native        default  anyone  need_native test_clusters
+Extended      default  anyone  need_native need_extended_tools test_extended
+Backups       default  anyone  need_s3 test_suite
+Cells         default  anyone  test_suite
+Costs         named    anyone  need_native test_suite
+Dashboard     default  anyone  need_chromium test_suite
+Differential  default  anyone  need_etcd test_suite
+Failover      default  anyone  test_suite
+Fleet         named    anyone  need_native test_suite
+Helm          default  root    need_etcd need_kubernetes need_helm need_pod_tools test_suite
+Hostile       named    root    need_native test_suite
+Kubernetes    default  anyone  need_etcd need_kubernetes test_suite
+Monitoring    default  anyone  need_prometheus test_suite
+Packages      default  anyone  need_nuget_packages test_suite
+Pods          default  root    need_etcd need_pod_tools test_suite
+Upgrade       default  anyone  need_next_version test_suite
+Vault         default  anyone  need_vault test_suite
+Zones         named    root    need_wirefilter test_suite'
+
 readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0
-tools=$BUILD_DIR/tools
-export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/helm/bin:$tools/prometheus/usr/bin:/usr/sbin
+tools=$BUILD_DIR/tools results=$BUILD_DIR/integration
+export PATH=$PATH:/usr/sbin
 
-(($# > 0)) || set -- Backups Cells Dashboard Differential Failover Helm Kubernetes Monitoring Packages Pods Upgrade Vault
-filter=
-for suite; do
-  case $suite in
-    Backups | Cells | Costs | Dashboard | Differential | Failover | Fleet | Helm | Hostile | Install | Kubernetes | \
-      Monitoring | Packages | Pods | Upgrade | Vault | Zones)
-      filter+="|FullyQualifiedName~Integration.$suite."
-      ;;
-    -h | --help)
-      usage
-      exit 0
-      ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Cells, Costs, Dashboard, Differential, Failover, Fleet, Helm, Hostile, Install," \
-      "Kubernetes, Monitoring, Packages, Pods, Upgrade, Vault, Zones." ;;
-  esac
-done
+# True if all these programs are on the PATH.
+has() {
+  local program
+  for program; do command -v "$program" >/dev/null || return 1; done
+}
 
-has() { command -v "$1" >/dev/null 2>&1; }
+# True if this run wrote the file.
+is_fresh() { [[ $1 -nt $results/started ]]; }
 
-has_current_etcd() { [[ $(etcd --version 2>/dev/null) =~ Version:\ 3\.([0-9]+) ]] && ((BASH_REMATCH[1] >= 5)); }
+# from_debian PROGRAM:PACKAGE...: installs the packages of the programs that are missing.
+from_debian() {
+  local pair missing=()
+  for pair; do has "${pair%:*}" || missing+=("${pair#*:}"); done
+  ((${#missing[@]} == 0)) || require_packages "${missing[@]}"
+}
+
+# from_conda DIRECTORY 'PROGRAM...' PACKAGE...: installs the packages if one of the programs is missing.
+from_conda() {
+  local programs
+  read -r -a programs <<<"$2"
+  PATH=$PATH:$tools/$1/bin
+  ! has "${programs[@]}" || return 0
+  has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put these on the PATH: $2."
+  say "Installing $2 …"
+  micromamba create -q -y -p "$tools/$1" -c conda-forge "${@:3}"
+}
 
 # unpack_unstable DIRECTORY PACKAGE...: uses a separate state for apt, so the system stays as it is.
 unpack_unstable() {
@@ -94,75 +127,76 @@ unpack_unstable() {
   hash -r
 }
 
-if [[ $* =~ Differential|Helm|Kubernetes|Pods ]] && ! has_current_etcd; then
-  say "Installing etcd …"
-  { unpack_unstable "$tools/etcd" etcd-server etcd-client && has_current_etcd; } ||
-    die 1 "Install etcd 3.5 or later (https://etcd.io/docs/latest/install/), and put it on the PATH."
-fi
+has_current_etcd() { [[ $(etcd --version 2>/dev/null) =~ Version:\ 3\.([0-9]+) ]] && ((BASH_REMATCH[1] >= 5)); }
 
-if [[ $* == *Kubernetes* || $* == *Helm* ]] && ! { has kubeadm && has kube-apiserver && has kube-controller-manager; }; then
-  has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put kubeadm, kube-apiserver and kube-controller-manager on the PATH."
-  say "Installing Kubernetes $KUBERNETES_VERSION …"
-  micromamba create -q -y -p "$tools/kubernetes" -c conda-forge "kubernetes-server=$KUBERNETES_VERSION" "kubernetes-node=$KUBERNETES_VERSION"
-fi
+need_etcd() {
+  PATH=$tools/etcd/usr/bin:$PATH
+  if ! has_current_etcd; then
+    say "Installing etcd …"
+    { unpack_unstable "$tools/etcd" etcd-server etcd-client && has_current_etcd; } ||
+      die 1 "Install etcd 3.5 or later (https://etcd.io/docs/latest/install/), and put it on the PATH."
+  fi
+  etcd --version | sed -n 1p
+}
 
-if [[ $* == *Monitoring* ]] && ! { has prometheus && has promtool; }; then
+need_prometheus() {
+  PATH=$PATH:$tools/prometheus/usr/bin
+  ! has prometheus promtool || return 0
   say "Installing Prometheus …"
   unpack_unstable "$tools/prometheus" prometheus promtool || die 1 "Install Prometheus (https://prometheus.io/download/), and put it on the PATH."
-fi
+}
 
-if [[ $* == *Helm* ]] && ! { has helm && has kubectl; }; then
-  has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put helm and kubectl on the PATH."
-  say "Installing Helm $HELM_VERSION …"
-  micromamba create -q -y -p "$tools/helm" -c conda-forge "kubernetes-helm=$HELM_VERSION" "kubernetes-client=$KUBERNETES_VERSION"
-fi
+need_kubernetes() {
+  from_conda kubernetes 'kubeadm kube-apiserver kube-controller-manager' "kubernetes-server=$KUBERNETES_VERSION" "kubernetes-node=$KUBERNETES_VERSION"
+}
 
-if [[ ($* == *Pods* || $* == *Helm*) && $(id -u) == 0 ]] && has apt-get; then
-  missing=()
-  for pair in ip:iproute2 nft:nftables curl:curl openssl:openssl nginx:nginx haproxy:haproxy; do
-    has "${pair%:*}" || missing+=("${pair#*:}")
-  done
-  if ((${#missing[@]} > 0)); then
-    say "Installing ${missing[*]} …"
-    apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+need_helm() { from_conda helm 'helm kubectl' "kubernetes-helm=$HELM_VERSION" "kubernetes-client=$KUBERNETES_VERSION"; }
+need_s3() { from_conda s3 'minio weed garage rclone' minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0 rclone=1.73.3; }
+need_vault() { from_conda vault 'vault consul' vault=2.0.1 consul=1.7.3; }
+need_chromium() { has chromium || require_packages chromium fonts-inter; }
+need_pod_tools() { from_debian ip:iproute2 nft:nftables curl:curl openssl:openssl nginx:nginx haproxy:haproxy; }
+need_wirefilter() { from_debian ip:iproute2 nft:nftables wirefilter:vde2; }
+
+# Most extended tests need none of these programs, so those that cannot be installed here are left out.
+need_extended_tools() {
+  if ((EUID == 0)) && has apt-get; then
+    from_debian strace:strace ip:iproute2 nft:nftables etcd:etcd-server etcdctl:etcd-client redis-server:redis-server shellcheck:shellcheck
+    require_packages patroni postgresql python3-etcd3
   fi
-fi
+  export NODE_PATH=$tools/npm/node_modules
+  if has npm && [[ ! -d $NODE_PATH/etcd3 ]]; then npm install --silent --no-save --prefix "$tools/npm" etcd3; fi
+  if has micromamba; then from_conda actionlint actionlint actionlint; fi
+}
 
-if [[ $* == *Zones* && $(id -u) == 0 ]] && has apt-get && ! { has wirefilter && has ip && has nft; }; then
-  say "Installing vde2 …"
-  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends vde2 iproute2 nftables >/dev/null
-fi
-
-if [[ $* == *Dashboard* ]] && ! has chromium; then
-  { [[ $(id -u) == 0 ]] && has apt-get; } || die 1 "Install Chromium, and put it on the PATH as chromium."
-  say "Installing Chromium …"
-  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends chromium fonts-inter >/dev/null
-fi
-
-if [[ $* == *Backups* ]]; then
-  PATH=$PATH:$tools/s3/bin
-  if ! { has minio && has weed && has garage && has rclone; }; then
-    has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put minio, SeaweedFS's weed, garage and rclone on the PATH."
-    say "Installing MinIO, SeaweedFS, Garage and rclone …"
-    micromamba create -q -y -p "$tools/s3" -c conda-forge minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0 rclone=1.73.3
-  fi
-fi
-
-if [[ $* == *Vault* ]]; then
-  PATH=$PATH:$tools/vault/bin
-  if ! { has vault && has consul; }; then
-    has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put vault and consul on the PATH."
-    say "Installing Vault and Consul …"
-    micromamba create -q -y -p "$tools/vault" -c conda-forge vault=2.0.1 consul=1.7.3
-  fi
-fi
-
-if [[ $* == *Install* ]]; then
-  ((EUID == 0)) || die 1 "The suite Install needs root."
-  [[ -d $REPO/dist ]] || die 1 "The suite Install tests the package in dist/: run scripts/package.sh first."
+need_debian_image() {
   require_packages iproute2 nftables systemd-container
   bootstrap_debian "$tools/debian" --variant=apt --include=systemd-sysv,openssh-server
-fi
+}
+
+# If this fails, the suite Install must not find an earlier release.
+build_release() {
+  rm -rf dist
+  scripts/package.sh
+}
+
+need_release() { [[ -f dist/SHA256SUMS ]] || die 1 "There is no release in dist/. The suite Release builds one."; }
+
+need_nuget_packages() {
+  rm -rf "$BUILD_DIR/packages"
+  if is_fresh dist/SHA256SUMS; then
+    cp -R dist "$BUILD_DIR/packages"
+  else
+    DIST=$BUILD_DIR/packages scripts/package.sh --libraries >/dev/null
+  fi
+}
+
+# This is what we ship. Also, the JIT compiler's CPU time and memory would hide what some suites measure.
+need_native() {
+  [[ -z ${RAFTSTORE:-} ]] || return 0
+  RAFTSTORE=$(native_dir "$(host_arch)")/raftstore
+  is_fresh "$RAFTSTORE" || scripts/native.sh
+  export RAFTSTORE
+}
 
 # Builds the server of the next version into $1, from a patched copy of the sources. The copy is outside this checkout, so
 # that no other build can pick it up.
@@ -176,28 +210,77 @@ build_next_version() (
   dotnet_build src/raftstore -c Release -o "$1" >&2
 )
 
-require_dotnet
-cd "$REPO"
-if [[ $* == *Upgrade* ]]; then
+need_next_version() {
   say "Building the next version …"
   build_next_version "$BUILD_DIR/next-version"
   export NEXT_RAFTSTORE=$BUILD_DIR/next-version/raftstore.dll
-fi
+}
 
-if [[ $* == *Packages* ]]; then
-  rm -rf "$BUILD_DIR/packages"
-  DIST=$BUILD_DIR/packages scripts/package.sh --libraries >/dev/null
-fi
+run_tests() { dotnet test --nologo --logger "trx;LogFileName=$suite.trx" --results-directory "$results" "$@"; }
 
-# The JIT compiler's CPU time and memory would hide what these suites measure.
-if [[ $* =~ Costs|Fleet|Hostile && -z ${RAFTSTORE:-} ]]; then
-  scripts/native.sh
-  RAFTSTORE=$(native_dir "$(host_arch)")/raftstore
-  export RAFTSTORE
-fi
+test_extended() { run_tests RaftStore.sln --no-build --filter Category=Extended; }
+test_clusters() { run_tests tests/RaftStore.Server.Tests --no-build --filter 'FullyQualifiedName~RaftStore.Cluster.Tests.&Category!=Extended'; }
+
+# Runs the suite's folder of RaftStore.Integration. Its tests print what they measure.
+test_suite() {
+  run_tests tests/RaftStore.Integration/bin/Release/net10.0/RaftStore.Integration.dll --filter "FullyQualifiedName~Integration.$suite." \
+    --logger "console;verbosity=detailed" -- xUnit.ShowLiveOutput=true
+}
+
+# Runs the steps of suite $1 until one fails, and adds a row to the table. The subshell keeps their variables from other suites.
+# Bash ignores "set -e" within a condition, so neither this function nor the subshell may be part of one.
+run_suite() {
+  local suite=$1 user steps step code started=$SECONDS result=passed total passed=- failed=- skipped=- time
+  read -r _ _ user steps < <(grep "^$suite " <<<"$SUITES")
+  if [[ $user == root ]] && ((EUID != 0)); then
+    add_row "$suite" - - - - "skipped: needs root"
+    return
+  fi
+
+  say $'\n'"=== $suite ==="
+  set +e
+  (
+    set -e
+    for step in $steps; do "$step"; done
+  )
+  code=$?
+  set -e
+
+  if [[ -f $results/$suite.trx ]]; then
+    read -r total passed failed skipped < <(awk -F '"' '/<Counters total=/ { print $2, $6, $4 - $6, $2 - $4 }' "$results/$suite.trx")
+    ((total > 0)) || code=1
+    ((passed > 0)) || result="skipped: no test could run"
+  fi
+  ((code == 0)) || result=FAILED
+  printf -v time '%d:%02d' $(((SECONDS - started) / 60)) $(((SECONDS - started) % 60))
+  add_row "$suite" "$passed" "$failed" "$skipped" "$time" "$result"
+}
+
+add_row() { printf '%-13s %7s %7s %8s %8s  %s\n' "$@" >>"$results/table.txt"; }
+
+names=$(awk 'NF { printf " %s", $1 }' <<<"$SUITES")
+for suite; do
+  [[ $suite != -h && $suite != --help ]] || { usage && exit 0; }
+  [[ "$names " == *" $suite "* ]] || die "$USAGE" "There is no suite '$suite'. There are:$names."
+done
+suites=("$@")
+(($# > 0)) || mapfile -t suites < <(awk '$2 == "default" { print $1 }' <<<"$SUITES")
+
+require_dotnet
+cd "$REPO"
+rm -rf "$results"
+mkdir -p "$results"
+touch "$results/started"
 
 say "Building …"
-with_build_lock dotnet_build tests/RaftStore.Integration -c Release >&2
-! has_current_etcd || etcd --version | sed -n 1p
-exec dotnet test tests/RaftStore.Integration/bin/Release/net10.0/RaftStore.Integration.dll --nologo --filter "${filter#|}" \
-  --logger "console;verbosity=detailed" -- xUnit.ShowLiveOutput=true
+project=tests/RaftStore.Integration
+[[ ! ${suites[*]} =~ Native|Extended ]] || project=RaftStore.sln
+with_build_lock dotnet_build "$project" -c Release >&2
+
+add_row suite passed failed skipped min:s result
+for suite in "${suites[@]}"; do run_suite "$suite"; done
+
+echo
+for suite in "${suites[@]}"; do [[ ! -f $results/$suite.trx ]] || print_failed_tests "$results/$suite.trx"; done
+cat "$results/table.txt"
+if grep -q 'FAILED$' "$results/table.txt"; then exit 1; fi

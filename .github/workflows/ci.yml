@@ -24,7 +24,7 @@ jobs:
         with:
           global-json-file: global.json
       # As root, the script installs the tools that some tests need, and the tests with network namespaces run.
-      - name: Build with warnings as errors, and run every test
+      - name: Build with warnings as errors, and run the tests
         run: sudo --preserve-env env "PATH=$PATH" .ci/run
 
   lint:

@@ -38,7 +38,7 @@ jobs:
   test:
     needs: package
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
@@ -50,14 +50,10 @@ jobs:
         with:
           name: dist
           path: dist
-      - name: Run every test
+      - name: Build with warnings as errors, and run the tests
         run: sudo --preserve-env env "PATH=$PATH" .ci/run
-      - name: Follow docs/install.md on three Debian machines
-        run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Install
-      - name: Upgrade a cluster to a next version, and roll it back
-        run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Upgrade
-      - name: Build programs from the NuGet packages, and run the sample
-        run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Packages
+      - name: Install the release, upgrade a cluster, use the NuGet packages, and test the native build
+        run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Install Upgrade Packages Native Extended
       - name: Build the image, and write to the Compose cluster
         run: |
           docker compose -f deploy/compose.yaml up --wait
