@@ -230,7 +230,7 @@ test_suite() {
 # Runs the steps of suite $1 until one fails, and adds a row to the table. The subshell keeps their variables from other suites.
 # Bash ignores "set -e" within a condition, so neither this function nor the subshell may be part of one.
 run_suite() {
-  local suite=$1 user steps step code started=$SECONDS result=passed total passed=- failed=- skipped=- time
+  local suite=$1 user steps step code started=$SECONDS result=passed passed=- failed=- skipped=- time
   read -r _ _ user steps < <(grep "^$suite " <<<"$SUITES")
   if [[ $user == root ]] && ((EUID != 0)); then
     add_row "$suite" - - - - "skipped: needs root"
@@ -247,8 +247,8 @@ run_suite() {
   set -e
 
   if [[ -f $results/$suite.trx ]]; then
-    read -r total passed failed skipped < <(awk -F '"' '/<Counters total=/ { print $2, $6, $4 - $6, $2 - $4 }' "$results/$suite.trx")
-    ((total > 0)) || code=1
+    read -r passed failed skipped < <(count_tests "$results/$suite.trx")
+    ((passed + skipped > 0)) || code=1
     ((passed > 0)) || result="skipped: no test could run"
   fi
   ((code == 0)) || result=FAILED

@@ -13,7 +13,7 @@ public sealed class BrowserTests
 
     /// <summary>The one browser test that every CI run includes.</summary>
     [Fact]
-    [Trait("Category", "Tools")]
+    [Trait("Category", "Smoke")]
     public async Task Key_ChangedByTwoUsers_ShowsTheTimeAndAuthorOfEachVersion()
     {
         const string Time = @"\d:\d\d:\d\d .* ago";
