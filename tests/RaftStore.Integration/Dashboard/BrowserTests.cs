@@ -48,7 +48,8 @@ public sealed class BrowserTests
         await cluster.PutAsync(leader, "config/web", """{"replicas": 5, "image": "web:1"}""");
         await cluster.PutAsync(leader, "images/logo", new string('x', 500_000));
         await SendAsync(leader, "POST /v1/locks/backup", """{"ttl":"10m","owner":"host-7:4711:5f3a9c1e0b7d2468"}""");
-        _ = followers[0].Http.SendJsonAsync(HttpMethod.Post, "/v1/locks/backup", """{"ttl":"10m","wait":"10m","owner":"host-8"}""");
+        using HttpClient waiter = new() { BaseAddress = new Uri(followers[0].ClientAddress), Timeout = TimeSpan.FromMinutes(10) };
+        _ = waiter.PostAsync("/v1/locks/backup", new StringContent("""{"ttl":"10m","wait":"10m","owner":"host-8"}""", Encoding.UTF8, "application/json"));
         await using Browser browser = await Browser.OpenAsync(followers[0]);
 
         await browser.FollowAsync("Locks and leases");
