@@ -135,7 +135,7 @@ internal sealed class NodeHost : MemberHost, IAsyncDisposable
     public Task<Replica> WaitUntilStartedAsync(CancellationToken cancel) => _started.Task.WaitAsync(cancel);
 
     /// <summary>The members with their client addresses, as learned from handshakes; an unknown address is empty.</summary>
-    public Configuration? Members
+    public override Configuration? Members
     {
         get
         {

@@ -47,6 +47,9 @@ internal abstract class ReplicaHost(ServerSettings settings, TimeProvider time)
     /// <summary>The cluster's id; none before the node has started.</summary>
     public ClusterId Cluster => Started?.Identity.Cluster ?? ClusterId.None;
 
+    /// <summary>The members in the applied state; null before the node has started.</summary>
+    public virtual Configuration? Members => Replica?.Status.AppliedConfiguration;
+
     /// <summary>True if this node is a read replica; false before the node has started.</summary>
     public bool IsReadReplica => Started is { Identity.IsReadReplica: true };
 

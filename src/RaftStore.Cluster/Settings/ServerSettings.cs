@@ -115,7 +115,7 @@ internal sealed record ServerSettings(FlagSet Flags)
     public ImmutableArray<string> TrustedPeers { get; } = Flags.List(FlagGroup.Tls, "peer-trust", "NAME,...",
         "Accepts these certificate names as members that joined while this node was down. Only needed if every other member that it knows is gone.");
 
-    public long LoginMs { get; } = Flags.Duration(FlagGroup.Tls, "login-ttl", 12 * Hour, Second, 500 * Hour,
+    public long LoginMs { get; init; } = Flags.Duration(FlagGroup.Tls, "login-ttl", 12 * Hour, Second, 500 * Hour,
         "How long a login lasts. Then clients log in again.");
 
     public string? AuditPath { get; } = Flags.Text(FlagGroup.Monitoring, "audit-log", "FILE",

@@ -39,7 +39,12 @@ internal static class ApiSetup
         app.Services.GetRequiredService<INodeObserver>();
         app.Services.GetRequiredService<RequestTelemetry>();
         app.Services.GetRequiredService<ServerMetrics>().Declare();
-        MapEndpoints(app);
+        app.MapStoreEndpoints();
+        MapMachineEndpoints(app);
+        if (app.Services.GetRequiredService<ServerSettings>().ServesEtcd)
+        {
+            EtcdMetrics.AddTo(app.Services.GetRequiredService<PrometheusExporter>(), app.Services.GetRequiredService<EtcdMethodMapper>().Methods);
+        }
     }
 
     /// <summary>Adds the middleware in pipeline order.</summary>
@@ -55,16 +60,15 @@ internal static class ApiSetup
         app.UseMiddleware<WriteGuardMiddleware>();
     }
 
-    /// <summary>Each class maps its own routes, with their permissions and descriptions.</summary>
-    private static void MapEndpoints(WebApplication app)
+    /// <summary>Maps the endpoints that need no real machine, so that the simulator serves them too. Each class maps its own routes, with their permissions and
+    /// descriptions.</summary>
+    public static void MapStoreEndpoints(this IEndpointRouteBuilder app)
     {
         app.Create<KvEndpoints>().Map(app);
         app.Create<TransactionEndpoint>().Map(app);
         app.Create<WatchEndpoint>().Map(app);
         app.Create<HistoryEndpoints>().Map(app);
         app.Create<InspectionEndpoints>().Map(app);
-        app.Create<DashboardFiles>().Map(app);
-        app.Services.GetRequiredService<MemberProxy>().Map(app);
         app.Create<LeaseEndpoints>().Map(app);
         app.Create<LockEndpoints>().Map(app);
         app.Create<SettingsEndpoint>().Map(app);
@@ -74,17 +78,23 @@ internal static class ApiSetup
         app.Create<BackupsEndpoint>().Map(app);
         app.Create<QuotaEndpoints>().Map(app);
         app.Create<MembersEndpoint>().Map(app);
-        app.Create<UpgradeEndpoint>().Map(app);
-        app.Create<ClusterEndpoints>().Map(app);
         app.Create<AuthEndpoints>().Map(app);
-        app.Create<FaultsEndpoint>().Map(app);
-        app.Create<WelcomeEndpoint>().Map(app);
-        app.Create<OpenApiEndpoint>().Map(app);
         app.Create<HealthEndpoints>().Map(app);
-        app.Create<MetricsEndpoint>().Map(app);
-        if (app.Services.GetRequiredService<ServerSettings>().ServesEtcd)
+        if (app.ServiceProvider.GetRequiredService<ServerSettings>().ServesEtcd)
         {
             app.Create<EtcdEndpoints>().Map(app);
         }
+    }
+
+    private static void MapMachineEndpoints(WebApplication app)
+    {
+        app.Create<DashboardFiles>().Map(app);
+        app.Services.GetRequiredService<MemberProxy>().Map(app);
+        app.Create<UpgradeEndpoint>().Map(app);
+        app.Create<ClusterEndpoints>().Map(app);
+        app.Create<FaultsEndpoint>().Map(app);
+        app.Create<WelcomeEndpoint>().Map(app);
+        app.Create<OpenApiEndpoint>().Map(app);
+        app.Create<MetricsEndpoint>().Map(app);
     }
 }

@@ -7,7 +7,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Backup;
 
 /// <summary>Captures the state for backups, and limits the number of concurrent backups. Both APIs use this service.</summary>
-internal sealed class BackupService(NodeHost host, Authorizer permissions, ServerSettings settings)
+internal sealed class BackupService(ReplicaHost host, Authorizer permissions, ServerSettings settings)
 {
     /// <summary>The timeout for a backup client that stops reading. The timeout is long, because the client's disk may stall and few backups run at
     /// once.</summary>

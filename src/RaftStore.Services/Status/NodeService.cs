@@ -32,8 +32,8 @@ internal sealed class NodeService(ReplicaHost host, ServerSettings settings)
     /// <inheritdoc cref="ReplicaHost.Cluster"/>
     public ClusterId Cluster => host.Cluster;
 
-    /// <inheritdoc cref="NodeHost.Members"/>
-    public Configuration? Members => Machine.Members;
+    /// <inheritdoc cref="ReplicaHost.Members"/>
+    public Configuration? Members => host.Members;
 
     /// <inheritdoc cref="ReplicaHost.IsReadReplica"/>
     public bool IsReadReplica => host.IsReadReplica;

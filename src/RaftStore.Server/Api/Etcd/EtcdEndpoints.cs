@@ -3,7 +3,6 @@ using Grpc.AspNetCore.Server.Model;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Server.Middleware;
-using RaftStore.Server.Telemetry;
 
 namespace RaftStore.Server.Api.Etcd;
 
@@ -29,7 +28,7 @@ internal sealed class EtcdEndpoints(
             .AddSingleton<EtcdMaintenanceService>().AddSingleton<EtcdSnapshotService>().AddSingleton<EtcdAuthService>();
     }
 
-    /// <summary>Maps all methods and <c>/version</c>, and adds etcd's metrics.</summary>
+    /// <summary>Maps all methods and <c>/version</c>.</summary>
     public void Map(IEndpointRouteBuilder routes)
     {
         etcd.Unary(EtcdMethods.Range, RequiredPermission.Keys, keys.RangeAsync, "/kv/range");
@@ -75,7 +74,6 @@ internal sealed class EtcdEndpoints(
 
         AddAuthMethods();
         etcd.MapAll(routes);
-        EtcdMetrics.AddTo(routes.ServiceProvider.GetRequiredService<PrometheusExporter>(), etcd.Methods);
         routes.MapGet("/version", maintenance.VersionAsync).RequirePermission(RequiredPermission.None).WithMetricName("etcd").AsProbe(isOnMetricsPort: false);
     }
 

@@ -37,10 +37,8 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
         CheckLeader(context);
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled, node.Stopping);
         Task responding = handler(call with { Cancelled = end.Token, MemoryOwner = ResponseMemoryLimiter.OwnerOf(context) });
-        Task lost = WantsLeader(context)
-            ? node.WhenLeaderIsLostAsync(MaxTimeouts * settings.MinElectionTimeoutMs).WaitAsync(end.Token) : Task.Delay(Timeout.Infinite, end.Token);
-        Task first = await Task.WhenAny(responding, lost);
-        await end.CancelAsync();
+        Task first = await Task.WhenAny(responding, WaitForEndAsync(WantsLeader(context), end.Token));
+        await end.CancelOnContextAsync();
         if (first == responding && !node.Stopping.IsCancellationRequested)
         {
             try
@@ -59,13 +57,22 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
             return;
         }
 
-        await responding.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await responding.SuppressThrowing();
         throw node.Stopping.IsCancellationRequested ? EtcdErrors.Stopped()
             : call.Cancelled.IsCancellationRequested ? new OperationCanceledException() : EtcdErrors.NoLeader();
     }
 
     private static bool WantsLeader(HttpContext context) =>
         context.Request.Headers[LeaderHeader] == "true" || context.Request.Headers[GatewayLeaderHeader] == "true";
+
+    /// <summary>Completes when a stream is cancelled, or has been without the leader that it wants.</summary>
+    private async Task WaitForEndAsync(bool wantsLeader, CancellationToken cancelled)
+    {
+        Task ending = wantsLeader
+            ? node.WhenLeaderIsLostAsync(MaxTimeouts * settings.MinElectionTimeoutMs).WaitAsync(cancelled)
+            : node.Host.DelayAsync(Timeout.Infinite, cancelled);
+        await ending.SuppressThrowing();
+    }
 
     private void CheckLeader(HttpContext context)
     {

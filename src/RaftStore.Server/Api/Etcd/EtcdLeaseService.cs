@@ -67,7 +67,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         }
         finally
         {
-            await responding.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await responding.SuppressThrowing();
         }
 
         await responding;
@@ -80,7 +80,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             }
             catch
             {
-                await failed.CancelAsync();
+                await failed.CancelOnContextAsync();
                 throw;
             }
         }

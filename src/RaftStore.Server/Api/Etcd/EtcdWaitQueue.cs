@@ -86,7 +86,11 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
                 // Delete the key of a cancelled or failed call, so that it does not block later waiters. The key is deleted even if the caller has lost its
                 // write permission.
                 Func<Task<bool>> leave = () => TryLeaveAsync(Idempotent(call, own), Under(name), own, isCreator: entered.Succeeded);
-                _ = await leave() ? Task.CompletedTask : Task.Run(() => RetryLeaveAsync(leave), CancellationToken.None);
+                if (!await leave())
+                {
+                    _ = RetryLeaveAsync(leave);
+                }
+
                 throw node.Stopping.IsCancellationRequested ? EtcdErrors.Stopped() : e;
             }
         }
@@ -123,8 +127,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
             Task[] deletes = [.. new[] { before, own }.Select(key => new WatchQuery(KeyRange.Only(key.Key)) { HasPuts = false })
                 .Select(query => ChangesAsync(call with { Cancelled = either.Token }, query, last.Header!.Revision).AnyAsync().AsTask())];
             Task first = await Task.WhenAny(deletes);
-            await either.CancelAsync();
-            await Task.WhenAll(deletes).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await either.CancelOnContextAsync();
+            await Task.WhenAll(deletes).SuppressThrowing();
             await first;
         }
     }
@@ -134,7 +138,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     {
         for (int i = 0; i < MaxLeaveRetries && !node.Stopping.IsCancellationRequested; i++)
         {
-            await Task.Delay(LeaveRetryDelay, node.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(LeaveRetryDelay, node.Host.Time, node.Stopping).SuppressThrowing();
             if (await leave())
             {
                 return;

@@ -10,7 +10,7 @@ namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Charges the <see cref="MemoryBudget"/> for the memory that clients can hold: long requests that are still arriving, requests that grow when they
 /// are decoded, and long responses that the client has not read yet.</summary>
-internal sealed class MessageMemoryLimiter(MemoryBudget budget)
+internal sealed class MessageMemoryLimiter(MemoryBudget budget, TimeProvider time)
 {
     /// <inheritdoc cref="MemoryBudget.FreeBytes"/>
     public const int FreeBytes = MemoryBudget.FreeBytes;
@@ -55,7 +55,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
             server.MaxRequestBodySize = null;
         }
 
-        MeteredRequestBody request = new(budget.Requests, context, context.Request.BodyReader, isPublic ? new CancellationTokenSource(PublicTimeout) : null);
+        CancellationTokenSource? deadline = isPublic ? new(PublicTimeout, time) : null;
+        MeteredRequestBody request = new(budget.Requests, context, context.Request.BodyReader, deadline);
         context.Features.Set<IRequestBodyPipeFeature>(request);
         context.Response.RegisterForDispose(request);
         _currentBody.Value = request;
