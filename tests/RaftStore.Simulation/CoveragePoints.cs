@@ -1,10 +1,10 @@
 namespace RaftStore.Simulation;
 
-/// <summary>The coverage points: rare situations that the faults should cause.</summary>
-public static class CoveragePoints
+/// <summary>The coverage points: rare situations that the faults should cause. If a batch of runs misses one, the faults do not work as intended.</summary>
+internal static class CoveragePoints
 {
-    /// <summary>The number of runs needed to reach all coverage points reliably. A smaller batch of runs may miss some coverage points by chance.</summary>
-    public const ulong MinSeeds = 1000;
+    /// <summary>The number of seeds that reach even the <see cref="Rare"/> points.</summary>
+    public const int SeedsForRare = 1000;
 
     private static readonly string[] OfDisksAndStates =
     [
@@ -225,7 +225,7 @@ public static class CoveragePoints
         "well-behaved client served beside hostile ones",
     ];
 
-    private static readonly string[] OfDeployments =
+    public static IReadOnlyList<string> OfDeployments { get; } =
     [
         "deployment settled after its operator's mistakes",
         "empty nodes started beside a restored one",
@@ -236,9 +236,9 @@ public static class CoveragePoints
         "second process of a member refused",
     ];
 
-    private static readonly string[] OfLeases =
+    public static IReadOnlyList<string> OfLeases { get; } =
     [
-        "all machines with renewed leases lost power at once",
+        "all machines lost power at once",
         "idle lease checkpointed",
         "inherited lease checkpointed",
         "leader of abandoned leases lasted less than a second",
@@ -251,7 +251,6 @@ public static class CoveragePoints
         "renewal went to the log while its checkpoint was in flight",
     ];
 
-    /// <summary>The coverage points that a batch of runs with backups must reach.</summary>
     public static IReadOnlyList<string> OfBackups { get; } =
     [
         "bucket damaged an object",
@@ -271,8 +270,40 @@ public static class CoveragePoints
         "upload completed after its timeout",
     ];
 
-    /// <summary>The coverage points that a batch of runs must reach. If the batch misses a coverage point, fault injection is not working as
-    /// intended.</summary>
-    public static IReadOnlyList<string> Expected { get; } =
-        [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModel, .. OfFairQueuing, .. OfServices, .. OfDeployments, .. OfLeases];
+    public static IReadOnlyList<string> OfClient { get; } =
+    [
+        "call cancelled by its caller",
+        "call served after the faults",
+        "condition of a write failed",
+        "counter incremented",
+        "fenced write of an old holder refused",
+        "lock acquired",
+        "lock lost",
+        "read lock upgraded",
+        "retry budget exhausted",
+        "semaphore full",
+        "session revoked",
+        "view followed",
+        "watch ended by a compaction",
+        "write reported as not applied",
+        "write with an unknown outcome took effect",
+    ];
+
+    public static IReadOnlyList<string> OfEtcd { get; } =
+    [
+        "call outside the permissions refused",
+        "call served after the faults",
+        "call without a token refused",
+        "comparison failed over gRPC",
+        "lease of a gRPC client expired",
+        "lease renewed on a gRPC stream",
+        "lock granted over gRPC after a wait",
+        "watch continued on another gRPC stream",
+    ];
+
+    public static IReadOnlyList<string> OfCluster { get; } =
+        [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModel, .. OfFairQueuing, .. OfServices];
+
+    /// <summary>The points that a smaller batch may miss by chance. A test of its own reaches each.</summary>
+    public static IReadOnlyList<string> Rare { get; } = ["node started from a disk damaged in use"];
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
-using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Scenarios;
 
 namespace RaftStore.Simulation;
 
@@ -59,12 +60,8 @@ public static class SpeedBenchmark
 
     // Disable membership changes, so that the cluster keeps three members.
     private static SimulationResult RunOne(ulong seed)
-        => Simulator.Run(seed,
-            FaultProfile.Draw(seed) with
-            {
-                Machines = Machines,
-                MembershipEveryMs = 0,
-                WipeEveryMs = 0,
-                OperationsPerSecond = OperationsPerSecond,
-            });
+    {
+        FaultProfile profile = FaultProfile.Draw(seed).Without(Fault.Membership, Fault.DiskLoss);
+        return Simulator.Run(seed, profile with { Machines = Machines, OperationsPerSecond = OperationsPerSecond }, Scenario.Cluster.Run);
+    }
 }

@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
-using RaftStore.Simulation.Archiving;
 using RaftStore.Simulation.Clients;
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Tracing;
@@ -13,21 +13,14 @@ public static class TracePrinter
 {
     /// <summary>Runs a seed and prints each event with its virtual time, then the verdict, and the trace hash as the last line.</summary>
     /// <returns>0, or 6 if a rule was broken.</returns>
-    public static int Print(ulong seed, TextWriter output)
-        => Print(seed, FaultProfile.Of(seed), output, (profile, listener) => Simulator.Run(seed, profile, listener: listener));
-
-    /// <summary>Prints a run of <see cref="Simulator.RunBackups"/> in the same way.</summary>
-    internal static int PrintBackups(ulong seed, TextWriter output)
-        => Print(seed, BackupRun.ProfileOf(seed), output, (_, listener) => Simulator.RunBackups(seed, listener));
-
-    internal static int Print(ulong seed, FaultProfile profile, TextWriter output, Func<FaultProfile, Action<string>, SimulationResult> run)
+    public static int Print(ulong seed, FaultProfile profile, TextWriter output, Func<Action<string>, SimulationResult> run)
     {
         output.WriteLine(
             string.Create(CultureInfo.InvariantCulture,
             $"seed {seed}: {profile.Machines} {(profile.Machines == 1 ? "machine" : "machines")} with simulated disks, network and "
             + $"clocks, called by their ids in the cluster"));
         output.WriteLine($"faults and sizes: {Describe(profile)}");
-        SimulationResult result = run(profile, output.WriteLine);
+        SimulationResult result = run(output.WriteLine);
         WorkloadCounts counts = result.Counts;
         if (counts.Total > 0)
         {
@@ -44,8 +37,15 @@ public static class TracePrinter
         return result.Failure is null ? 0 : 6;
     }
 
-    /// <summary>Describes the enabled settings of a record in words: "crash every 1200 ms, drift up to 5 %, …".</summary>
-    private static string Describe<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(T settings)
+    /// <summary>Describes a profile in words.</summary>
+    public static string Describe(FaultProfile profile)
+    {
+        IEnumerable<string> faults = Fault.All.Where(profile.Has).Select(fault => FormattableString.Invariant($"{fault} ({profile.MeanMs(fault)} ms)"));
+        return string.Join(", ", faults.Append(DescribeSettings(profile)));
+    }
+
+    /// <summary>Describes the enabled settings of a record in words: "zones 2, drift up to 5 %, …".</summary>
+    private static string DescribeSettings<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(T settings)
     {
         List<string> parts = [];
         foreach (PropertyInfo property in typeof(T).GetProperties(BindingFlags.Public | BindingFlags.Instance))
@@ -53,21 +53,21 @@ public static class TracePrinter
             object? value = property.GetValue(settings);
             if (value is NetworkFaults network)
             {
-                parts.Add(Describe(network));
+                parts.Add(DescribeSettings(network));
             }
             else if (value is DiscoveryFaults discovery)
             {
-                parts.Add($"bootstrapped by discovery ({Describe(discovery)})");
+                parts.Add($"bootstrapped by discovery ({DescribeSettings(discovery)})");
             }
             else if (value is ServiceProfile services)
             {
-                parts.Add($"services ({Describe(services)})");
+                parts.Add($"services ({DescribeSettings(services)})");
             }
             else if (value is true)
             {
                 parts.Add(IdentifierFormatter.Split(property.Name));
             }
-            else if (value is LinkFaultKinds troubles)
+            else if (value is LinkFaultKinds troubles && troubles != LinkFaultKinds.None)
             {
                 parts.Add($"network faults ({IdentifierFormatter.Of(troubles)})");
             }

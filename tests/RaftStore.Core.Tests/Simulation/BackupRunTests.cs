@@ -1,27 +1,17 @@
 using RaftStore.Backup;
 using RaftStore.Raft;
-using RaftStore.Simulation.Archiving;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Scenarios;
 
 namespace RaftStore.Simulation.Tests;
 
 /// <summary>Clusters that back up to a faulty bucket.</summary>
 public sealed class BackupRunTests
 {
-    private const ulong Seeds = 16;
-
+    // Any change to the backups changes every run, so their mutants have no recorded seeds. They get all seeds, and stop at the first failure.
     [Fact]
-    public void Backups_AnyFaults_RestoreExactlyOrRefuse()
-    {
-        HashSet<string> reached = [];
-        for (ulong seed = 1; seed <= Seeds; seed++)
-        {
-            SimulationResult result = Simulator.RunBackups(seed);
-            Assert.True(result.Failure is null, $"replay with scripts/simulate.sh --backups --seed {seed}: {result.Failure}");
-            reached.UnionWith(result.CoverageHits.Keys);
-        }
-
-        Assert.Empty(CoveragePoints.OfBackups.Except(reached));
-    }
+    public void Backups_AnyFaults_RestoreExactlyOrRefuse() => FirstSeeds.Run(Scenario.Backups);
 
     // A node crashed between a backup and its manifest. Nobody audited that backup, so the archive still offered its revisions after it was damaged.
     [Fact]
@@ -35,19 +25,17 @@ public sealed class BackupRunTests
     }
 
     [Fact]
-    public void Run_Repeated_GivesSameTraceAndLeavesNoThread() => Assert.Equal(Run(seed: 53), Run(seed: 53));
-
-    private static string Run(ulong seed)
+    public void Run_ProcessesHaveCrashed_LeavesNoThread()
     {
-        BackupRun run = new(seed, listener: null);
-        using (run)
+        SimulatedWorld world = new(seed: 1, BackupScenario.Draw(seed: 1).With(Fault.Crash, 1_000));
+        BackupScenario scenario = new(world);
+        using (scenario)
         {
-            run.Run();
-            Assert.Contains("machine lost power", run.Coverage.Hits);
-            Assert.Equal(run.Machines.Count, run.LiveThreads);
+            scenario.Run();
+            Assert.Contains("machine lost power", world.Coverage.Hits);
+            Assert.Equal(world.Machines.Count, scenario.LiveThreads);
         }
 
-        Assert.Equal(0, run.LiveThreads);
-        return run.Trace.Hash;
+        Assert.Equal(0, scenario.LiveThreads);
     }
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using RaftStore.Simulation.Scenarios;
 
 namespace RaftStore.Simulation.Tests;
 
@@ -20,7 +21,7 @@ public sealed class ReplayTests
     [InlineData(57, "DOTNET_PROCESSOR_COUNT=1 DOTNET_ReadyToRun=0")]
     public void Seed_AnotherProcess_GivesSameTrace(int seed, string settings)
     {
-        SimulationResult here = Simulator.Run((ulong)seed);
+        SimulationResult here = Simulator.Run(Scenario.Cluster, (ulong)seed);
         Assert.Equal($"trace hash: {here.TraceHash}", RunElsewhere(seed, settings)[^1]);
     }
 
@@ -29,12 +30,15 @@ public sealed class ReplayTests
     [Fact]
     public async Task Seed_RepeatedInParallel_GivesSameTrace()
     {
-        string[] hashes = await Task.WhenAll(new ulong[] { 35, 9, 35, 9 }.Select(seed => Task.Run(() => Simulator.Run(seed, faultyMs: 5_000).TraceHash)));
+        string[] hashes = await Task.WhenAll(new ulong[] { 35, 9, 35, 9 }.Select(seed => Task.Run(() => HashOf(seed, faultyMs: 5_000))));
         Assert.Equal(hashes[..2], hashes[2..]);
     }
 
     [Fact]
-    public void Seeds_Different_GiveDifferentTraces() => Assert.NotEqual(Simulator.Run(1, 1000).TraceHash, Simulator.Run(2, 1000).TraceHash);
+    public void Seeds_Different_GiveDifferentTraces() => Assert.NotEqual(HashOf(1, faultyMs: 1000), HashOf(2, faultyMs: 1000));
+
+    private static string HashOf(ulong seed, long faultyMs) =>
+        Simulator.Run(seed, Scenario.Cluster.Draw(seed), world => new ClusterScenario(world).Run(faultyMs)).TraceHash;
 
     private static string[] RunElsewhere(int seed, string settings)
     {

@@ -1,5 +1,6 @@
 using RaftStore.Simulation.Clients;
-using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Scenarios;
 
 namespace RaftStore.Simulation.Tests;
 
@@ -17,67 +18,54 @@ public sealed class ReportTests : IDisposable
     [Fact]
     public void Batch_SomeSeedsFail_NamesThemAndReturns6()
     {
-        int code = SeedBatchRunner.Run(5, 10, _output, _progress, "replay with --seed",
-            seed => Made(seed, seed is 7 or 11 ? $"seed {seed}, at 3 ms: two lead" : null), CancellationToken.None);
+        int code = Run([Scenario.Cluster], first: 5, count: 10, seed => Made(seed, seed is 7 or 11 ? $"seed {seed}, at 3 ms: two lead" : null));
 
         string[] lines = Lines();
+        const string Replay = "replay: scripts/simulate.sh --scenario cluster --seed";
         Assert.Equal(6, code);
-        Assert.Equal(["replay: replay with --seed 7", "replay: replay with --seed 11", "2 of 10 seeds failed: 7 11"], lines[^3..]);
-        Assert.Contains("FAILED: seed 7, at 3 ms: two lead", lines);
+        Assert.Equal([$"{Replay} 7", $"{Replay} 11", "2 of 10 runs failed"], lines[^3..]);
+        Assert.Contains("FAILED: cluster, seed 7, at 3 ms: two lead", lines);
         Assert.Contains("        20  leader stepped down", lines);
-        Assert.StartsWith("10 of 10 seeds, 2 failed, ", _progress.ToString(), StringComparison.Ordinal);
+        Assert.StartsWith("10 of 10 runs, 2 failed, ", _progress.ToString(), StringComparison.Ordinal);
     }
 
     [Fact]
-    public void Batch_AllHold_Returns0()
+    public void Batch_AllHold_RunsTheScenariosInProportionAndReturns0()
     {
-        Assert.Equal(0, SeedBatchRunner.Run(1, 4, _output, _progress, "replay with --seed", seed => Made(seed, null), CancellationToken.None));
-        Assert.StartsWith("every rule held in 4 runs: 60 virtual seconds in ", Lines()[^1], StringComparison.Ordinal);
+        Assert.Equal(0, Run([Scenario.Cluster, Scenario.Leases], first: 1, count: 11, seed => Made(seed, null)));
+        Assert.Contains("leases, 2 seeds:", Lines());
+        Assert.StartsWith("every rule held in 13 runs: 195 virtual seconds in ", Lines()[^1], StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(200, "leader paused", true)]
+    [InlineData(199, "leader paused", false)]
+    [InlineData(1000, "node started from a disk damaged in use", true)]
+    [InlineData(999, "node started from a disk damaged in use", false)]
+    public void Batch_CoveragePointNeverHit_NamesItAndReturns6IfItIsLargeEnough(ulong seeds, string unmet, bool fails)
+    {
+        Dictionary<string, long> met = Scenario.Cluster.Points.Where(point => point != unmet).ToDictionary(point => point, _ => 1L);
+
+        int code = Run([Scenario.Cluster], first: 1, seeds, seed => Made(seed, null) with { CoverageHits = met });
+
+        string[] expected = fails ? ["never occurred in cluster, although a fault exists to cause it: " + unmet] : [];
+        Assert.Equal(fails ? 6 : 0, code);
+        Assert.Equal(expected, Lines().Where(line => line.StartsWith("never", StringComparison.Ordinal)));
     }
 
     [Fact]
-    public void Batch_CoveragePointNeverHit_NamesItAndReturns6()
+    public void Batch_CheckerGivesUp_Returns6()
     {
-        string unmet = CoveragePoints.Expected[3];
-        Dictionary<string, long> met = CoveragePoints.Expected.Where(point => point != unmet).ToDictionary(point => point, _ => 1L);
+        Dictionary<string, long> hits = new() { ["search for an order abandoned"] = 1 };
 
-        int code = SeedBatchRunner.Run(1, CoveragePoints.MinSeeds, _output, _progress, "", seed => Made(seed, null) with { CoverageHits = met },
-            CancellationToken.None);
-
-        Assert.Equal(6, code);
-        Assert.Equal(["never occurred, although a fault exists to cause it: " + unmet],
-            Lines().Where(line => line.StartsWith("never", StringComparison.Ordinal)));
-    }
-
-    [Fact]
-    public void Batch_Cancelled_Ends()
-    {
-        using CancellationTokenSource cancelled = new();
-        using ManualResetEventSlim isCancelled = new();
-        int runs = 0;
-        Assert.Throws<OperationCanceledException>(() => SeedBatchRunner.Run(1, 1_000_000, _output, _progress, "", seed =>
-        {
-            int run = Interlocked.Increment(ref runs);
-            if (run == 3)
-            {
-                cancelled.Cancel();
-                isCancelled.Set();
-            }
-            else if (run > 3)
-            {
-                // The third run may be delayed while it cancels, and the token wakes those who wait for it before the loop notices.
-                isCancelled.Wait();
-            }
-
-            return Made(seed, null);
-        }, cancelled.Token));
-        Assert.InRange(runs, 3, 3 + Environment.ProcessorCount);
+        Assert.Equal(6, Run([Scenario.Cluster], first: 1, count: 1, seed => Made(seed, null) with { CoverageHits = hits }));
+        Assert.Contains("the checker has given up on 1 histories of cluster", Lines());
     }
 
     [Fact]
     public void TracePrinter_RuleBroken_NamesItAndReturns6()
     {
-        int code = TracePrinter.Print(9, FaultProfile.Draw(9), _output, (_, listener) =>
+        int code = TracePrinter.Print(9, FaultProfile.Draw(9), _output, listener =>
         {
             listener("it happens");
             return Made(9, "all of the story again");
@@ -96,6 +84,9 @@ public sealed class ReportTests : IDisposable
         {
             BrokenRule = failure is null ? null : "at 3 ms: two lead",
         };
+
+    private int Run(Scenario[] scenarios, ulong first, ulong count, Func<ulong, SimulationResult> run) =>
+        new SeedBatchRunner(_output, _progress, (_, seed) => run(seed)).Run(scenarios, first, count);
 
     private string[] Lines() => _output.ToString().Split(Environment.NewLine, StringSplitOptions.RemoveEmptyEntries);
 }

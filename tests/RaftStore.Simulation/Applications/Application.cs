@@ -1,4 +1,5 @@
 using RaftStore.Client;
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Http;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tenants;
@@ -63,6 +64,9 @@ internal sealed class Application(ClientMachine machine, CommittedKeys keys, boo
         await Task.WhenAll([.. workloads.Select(workload => machine.Start(workload.Name, workload.RunAsync))]);
     });
 
+    /// <summary>Draws the rate of packets that are late or lost.</summary>
+    public int DrawFaultsPerMille() => FaultsPerMille[Random.Below(FaultsPerMille.Length)];
+
     /// <summary>Repeats a step, with random pauses, until the run ends.</summary>
     public async Task RepeatAsync(long maxPauseMs, Func<Task> step)
     {
@@ -94,7 +98,12 @@ internal sealed class Application(ClientMachine machine, CommittedKeys keys, boo
         catch (RaftStoreException failure)
         {
             machine.World.Trace.Print($"{machine.Name}: {what} fails: {failure.Message}");
-            bool isExcused = failure.Code == RaftStoreErrorCode.SessionExpired ? maySessionEnd : failure.IsTransient;
+            bool isExcused = failure.Code switch
+            {
+                RaftStoreErrorCode.SessionExpired => maySessionEnd,
+                RaftStoreErrorCode.QuotaReached => machine.World.Profile.Has(Fault.DiskFull),
+                _ => failure.IsTransient,
+            };
             SimAssert.That(failure.Code == allowed || (mayFail && isExcused),
                 $"{what} of {machine.Name} fails {(mayFail ? "without a cause" : "after the faults")} with {failure.Code}: {failure.Message}");
             return new(default, failure);
@@ -106,10 +115,10 @@ internal sealed class Application(ClientMachine machine, CommittedKeys keys, boo
         SimulatedWorld world = machine.World;
         IEnumerable<SimulatedMachine> seeds = Random.OneIn(4) ? [world.Machines[Random.Below(world.Machines.Count)]] : world.Machines;
         RetryMeter retries = new(machine);
-        int faultsPerMille = FaultsPerMille[Random.Below(FaultsPerMille.Length)];
+        int faultsPerMille = DrawFaultsPerMille();
         RaftStoreClientOptions options = new()
         {
-            Endpoints = [.. seeds.Select(SimulatedServers.AddressOf)],
+            Endpoints = [.. seeds.Select(node => SimulatedServers.AddressOf(node.Name))],
             User = User,
             Password = ServiceClient.PasswordOf(User),
             ExactlyOnce = !Random.OneIn(4),

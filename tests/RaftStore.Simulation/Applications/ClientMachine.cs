@@ -25,7 +25,10 @@ internal sealed class ClientMachine : VirtualTimeProvider
 
     public ClientMachine(SimulatedWorld world, int number)
     {
-        (World, Number, Name) = (world, number, string.Create(CultureInfo.InvariantCulture, $"app{number}"));
+        World = world;
+        Number = number;
+        Name = string.Create(CultureInfo.InvariantCulture, $"app{number}");
+        world.Applications.Add(this);
         Random = new RandomStream(world.Seed, Name);
         _runtime = new SimulatedRuntime(Scheduler = new EventScheduler(this), this, new Random(Random.Below(int.MaxValue)), Name);
     }

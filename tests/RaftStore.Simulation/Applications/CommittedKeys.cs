@@ -1,8 +1,5 @@
 using RaftStore.Client;
-using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Model;
-using RaftStore.Simulation.Time;
-using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Applications;
 

@@ -1,6 +1,4 @@
 using RaftStore.Client;
-using RaftStore.Simulation.Machines;
-using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 using WriteOutcome = RaftStore.Client.WriteOutcome;
 

@@ -1,6 +1,6 @@
 using RaftStore.Client;
 using RaftStore.Kv.Tables;
-using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 
@@ -54,7 +54,7 @@ internal sealed class LockWorkload
         if (_app.Phase == ApplicationPhase.Faulty && _app.Random.OneIn(4))
         {
             // Random partitions rarely hit a holder for longer than its TTL.
-            _app.Machine.Cut(_app.Machine.World.Machines, _app.Random.Between(2_000, ClientNemesis.MaxFaultMs));
+            _app.Machine.Cut(_app.Machine.World.Machines, _app.Random.Between(2_000, ApplicationFaults.MaxFaultMs));
         }
 
         // The last write may come after the lock is lost, as in a program that checks Lost too rarely.

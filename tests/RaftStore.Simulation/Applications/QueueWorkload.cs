@@ -1,7 +1,5 @@
 using RaftStore.Client;
 using RaftStore.DistributedLock;
-using RaftStore.Simulation.Machines;
-using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Applications;

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Simulation.Machines;
-using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Applications;
@@ -8,7 +8,8 @@ namespace RaftStore.Simulation.Applications;
 /// <summary>Writes a program's log to the trace. An error in the log fails the run.</summary>
 internal sealed class TraceLogger(SimulatedWorld world, string program) : ILoggerFactory, ILogger
 {
-    public ILogger CreateLogger(string categoryName) => this;
+    // The gRPC library logs every message, and every failed call as an error. The server reports the unexpected ones itself.
+    public ILogger CreateLogger(string categoryName) => categoryName.StartsWith("Grpc.", StringComparison.Ordinal) ? NullLogger.Instance : this;
 
     public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
 

@@ -38,9 +38,6 @@ internal sealed class ArchiveModel(SimulatedWorld world)
     private readonly Dictionary<string, (long Revision, string Name, string? Secret)> _userChanges = [];
     private readonly List<PastState> _states = [new(new StoreContent(1, "", ""), 0, 0)];
     private readonly Dictionary<EntryId, (long TimeMs, bool IsClockWrong)> _proposals = [];
-
-    // A node may free a batch in the iteration that commits it.
-    private readonly Dictionary<(NodeId Node, long FirstIndex), EntryBatch> _uncommitted = [];
     private long _index;
     private long _usersRevision;
 
@@ -62,23 +59,18 @@ internal sealed class ArchiveModel(SimulatedWorld world)
         return command;
     }
 
-    /// <summary>Call this method after each iteration of an event loop. A leader is the first to have an entry, and the first to commit it.</summary>
+    /// <summary>Called after each iteration of an event loop, before its commits. A leader is the first to have an entry.</summary>
     public void Observe(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
         for (int place = core.Log.Count - 1; place >= 0 && core.Log[place] is var batch && batch.FirstIndex > _index; place--)
         {
-            _uncommitted[(machine.Id, batch.FirstIndex)] = batch;
             _proposals.TryAdd(batch.Last, (world.Events.NowMs, machine.TimeOfDayOffsetMs != 0));
-        }
-
-        while (_index < core.CommitIndex)
-        {
-            Commit(_uncommitted[(machine.Id, _index + 1)]);
         }
     }
 
-    private void Commit(EntryBatch batch)
+    /// <summary>Called once for each committed batch, in order.</summary>
+    public void Commit(EntryBatch batch)
     {
         (long proposedMs, bool isClockWrong) = _proposals[batch.Last];
         foreach (Entry entry in batch)

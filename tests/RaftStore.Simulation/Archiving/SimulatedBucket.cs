@@ -57,6 +57,9 @@ internal sealed class SimulatedBucket(SimulatedWorld world)
         world.Trace.Note(Crc32C.Compute(bytes));
     }
 
+    /// <summary>Makes all requests fail for a few seconds.</summary>
+    public void GoDown() => DownUntilMs = world.Events.NowMs + _random.Between(100, 8_000);
+
     public void Delete(string path) => _objects.Remove(path);
 
     /// <summary>Lists the objects whose paths match, with the faults of listings.</summary>

@@ -6,6 +6,7 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Transport;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Time;
@@ -171,7 +172,7 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
         (HttpStatusCode Status, string Body) response = await membership.EndpointFor(Machine).HandleAsync(asked, request);
         if (response.Status == HttpStatusCode.OK && _random.OneIn(ForgetOneIn))
         {
-            Machine.Disk.CutPowerAfter(_random.Between(1, BootstrapNemesis.MaxOperations));
+            Machine.Disk.CutPowerAfter(_random.Between(1, BootstrapFaults.MaxOperations));
         }
 
         return response;

@@ -1,4 +1,5 @@
 using RaftStore.Node.Bootstrap;
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Network;
@@ -26,7 +27,7 @@ internal sealed class SimulatedBootstrap
     private readonly RandomStream _random;
     private readonly DiscoveryFaults _faults;
     private readonly SimulatedRpc _calls;
-    private readonly BootstrapNemesis _nemesis;
+    private readonly BootstrapFaults _injector;
     private readonly List<BootstrapHost> _nodes = [];
     private readonly Dictionary<SimulatedMachine, BootstrapHost> _laterMembers = [];
     private long _healedUs;
@@ -40,7 +41,7 @@ internal sealed class SimulatedBootstrap
         _calls = new SimulatedRpc(world);
         Names = new SimulatedDns(world, this, faults);
         Rules = new BootstrapInvariants(world);
-        _nemesis = new BootstrapNemesis(world, this, faults, _calls.Network);
+        _injector = new BootstrapFaults(world, this, faults, _calls.Network);
         for (int i = 0; i < world.Profile.Machines + faults.Spares; i++)
         {
             _nodes.Add(new BootstrapHost(world, membership, world.AddMachine(), this));
@@ -67,23 +68,22 @@ internal sealed class SimulatedBootstrap
     public bool IsFinished => _nodes.TrueForAll(node => node.IsOver);
 
     /// <summary>Runs until a cluster has bootstrapped.</summary>
-    /// <param name="runUntil">Runs the world until a condition is true.</param>
-    public void Run(Action<Func<bool>> runUntil)
+    public void Run()
     {
         foreach (BootstrapHost node in _nodes)
         {
             _world.Events.After(_random.Between(0, 1 + (1000L * _faults.MaxStartLateMs)), node.Start);
         }
 
-        _nemesis.Start();
+        _injector.Start();
         _world.Events.After(LookUs, Look);
         long healUs = 1000L * _faults.FaultyMs;
-        runUntil(() => IsBootstrapped || _world.Events.NowUs >= healUs);
+        _world.RunUntil(() => IsBootstrapped || _world.Events.NowUs >= healUs);
         if (!IsBootstrapped)
         {
             _world.Trace.Print("all bootstrap faults are healed");
             Heal();
-            runUntil(() => IsBootstrapped || _world.Events.NowUs >= _healedUs + MaxHealedUs);
+            _world.RunUntil(() => IsBootstrapped || _world.Events.NowUs >= _healedUs + MaxHealedUs);
         }
 
         SimAssert.That(IsBootstrapped,
@@ -133,14 +133,14 @@ internal sealed class SimulatedBootstrap
     public void OnMembersChosen(BootstrapHost node)
     {
         Rules.OnMembersChosen(node);
-        _nemesis.Aim(node);
+        _injector.Aim(node);
     }
 
     /// <summary>Called when a machine has made an identity durable.</summary>
     public void Written(BootstrapHost node, NodeIdentity identity)
     {
         Rules.Found(node, identity);
-        _nemesis.Aim(node);
+        _injector.Aim(node);
     }
 
     /// <summary>Called when a machine has durably recorded that its cluster is bootstrapped. The machine starts as a member once a majority of the initial

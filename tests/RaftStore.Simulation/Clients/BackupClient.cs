@@ -30,13 +30,8 @@ internal sealed class BackupClient
     }
 
     /// <summary>Waits, and then takes a backup.</summary>
-    public void Start() => _world.Events.After(_random.Between(1, MaxEveryUs), () =>
+    public void Start() => _world.Later(_random.Between(1, MaxEveryUs), () =>
     {
-        if (_world.IsHealed)
-        {
-            return;
-        }
-
         Start();
         if (_machine is null && _world.DrawRunning(_random) is { } machine)
         {

@@ -1,3 +1,4 @@
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Model;
@@ -50,7 +51,7 @@ internal sealed class Workload
     public CoordinationWorkload Coordination { get; }
 
     /// <summary>How the requests ended.</summary>
-    public WorkloadCounts Counts { get; } = new();
+    public WorkloadCounts Counts => _world.Counts;
 
     /// <summary>True once every client has completed one write and one read after the faults have ended.</summary>
     public bool IsFinished => _clients.TrueForAll(client => client.IsFinished);
@@ -175,7 +176,7 @@ internal sealed class Workload
     /// <param name="seenRevision">The highest revision that any machine has shown this client.</param>
     public SimulatedRequest DrawRequest(int client, long seenRevision)
     {
-        if (_world.Profile.CorruptsState && _random.OneIn(5))
+        if (_world.Profile.Has(Fault.CorruptState) && _random.OneIn(5))
         {
             return DrawAboutLasting(seenRevision);
         }

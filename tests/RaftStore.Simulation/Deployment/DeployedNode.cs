@@ -4,24 +4,35 @@ using RaftStore.Simulation.Time;
 namespace RaftStore.Simulation.Deployment;
 
 /// <summary>A node as its operator sees it: a name, an address, a machine, and a supervisor that restarts the process whenever it exits.</summary>
-/// <param name="isCopy">True if the machine is a clone of another.</param>
-internal sealed class DeployedNode(DeploymentRun run, SimulatedMachine machine, bool isCopy)
+internal sealed class DeployedNode
 {
-    private readonly RandomStream _random = new(run.Seed, $"supervisor {machine.Number}");
+    private readonly DeployedCluster _cluster;
+    private readonly RandomStream _random;
 
     /// <summary>Increases with every stop, which cancels the start that was planned before.</summary>
     private int _stops;
 
-    public SimulatedMachine Machine { get; private set; } = machine;
+    public DeployedNode(DeployedCluster cluster, SimulatedMachine machine, bool isCopy)
+    {
+        _cluster = cluster;
+        _random = new RandomStream(World.Seed, $"supervisor {machine.Number}");
+        Machine = machine;
+        Address = machine.Address;
+        IsCopy = isCopy;
+        machine.Deployed = this;
+    }
+
+    public SimulatedMachine Machine { get; private set; }
 
     public string Name => Machine.Name;
 
     /// <summary>The peer address. Change it only while the process is down.</summary>
-    public string Address { get; set; } = machine.Address;
+    public string Address { get; set; }
 
     public string ClientAddress => $"http://{Address}";
 
-    public bool IsCopy => isCopy;
+    /// <summary>True if the machine is a clone of another.</summary>
+    public bool IsCopy { get; }
 
     /// <summary>The nodes in this node's <c>--cluster</c> or DNS name. Each start reads their current addresses.</summary>
     public IReadOnlyList<DeployedNode> Group { get; set; } = [];
@@ -29,21 +40,47 @@ internal sealed class DeployedNode(DeploymentRun run, SimulatedMachine machine, 
     /// <summary>The running process, or null.</summary>
     public NodeProcess? Process { get; private set; }
 
-    /// <summary>The machine's key in the simulated network. A member id would not tell a machine from its clone.</summary>
-    public NodeId Key => new((uint)Machine.Number);
+    public NodeId Key => Machine.LinkId;
+
+    private SimulatedWorld World => _cluster.World;
+
+    /// <summary>Starts the process, unless it runs.</summary>
+    public void Launch()
+    {
+        if (Process is null && !Machine.HasLeft)
+        {
+            Process = new NodeProcess(_cluster, this);
+            World.Disks.Start(Machine, Process.Boot);
+        }
+    }
 
     /// <summary>Starts the process after a delay, unless the node is stopped again before.</summary>
     public void StartAfter(long delayUs)
     {
         int stops = _stops;
-        run.Events.After(delayUs, () =>
+        World.Events.After(delayUs, () =>
         {
-            if (stops == _stops && Process is null && !Machine.HasLeft)
+            if (stops == _stops)
             {
-                Process = new NodeProcess(run, this);
-                Process.Boot();
+                Launch();
             }
         });
+    }
+
+    /// <summary>True for an exception that an operator's mistake may cause. Copies from different times may contradict each other.</summary>
+    public bool Expects(Exception exception) => exception is LostEntriesException || (exception is RaftInvariantException && IsCopy);
+
+    /// <summary>Ends the process after an exception that it <see cref="Expects"/>.</summary>
+    public void Exit(Exception exception)
+    {
+        if (exception is LostEntriesException)
+        {
+            Process!.Fail(exception);
+        }
+        else
+        {
+            Restart($"exit code 5: {exception.Message}");
+        }
     }
 
     /// <summary>Ends the process, if there is one. The supervisor does not restart it.</summary>
@@ -52,7 +89,7 @@ internal sealed class DeployedNode(DeploymentRun run, SimulatedMachine machine, 
     {
         _stops++;
         EndProcess(cutsPower);
-        run.Trace.Print($"{this} stops: {why}");
+        World.Trace.Print($"{this} stops: {why}");
         if (Machine.IsUp && cutsPower)
         {
             Machine.PowerCut();
@@ -75,8 +112,9 @@ internal sealed class DeployedNode(DeploymentRun run, SimulatedMachine machine, 
     {
         Stop("it gets an empty disk");
         Machine.Wipe();
-        Machine = run.AddMachine(Name, Address);
-        run.StartJoining(Machine);
+        Machine = World.AddMachine(Name, Address);
+        Machine.Deployed = this;
+        StartAfter(_random.Between(1, 1_000_000));
     }
 
     /// <summary>Drops the process, without touching its machine.</summary>

@@ -6,7 +6,7 @@ namespace RaftStore.Simulation.Deployment;
 
 /// <summary>What a cluster promises its operator, whatever happens to disks and addresses. The promises end when an older copy takes part that no node could
 /// have recognized. This class also decides when that has happened.</summary>
-internal sealed class DeploymentInvariants(DeploymentRun run)
+internal sealed class DeploymentInvariants(DeployedCluster cluster)
 {
     private readonly List<byte[]> _acknowledged = [];
     private readonly Dictionary<SimulatedMachine, LostState> _rolledBack = [];
@@ -35,11 +35,16 @@ internal sealed class DeploymentInvariants(DeploymentRun run)
         _rolledBack[machine] = new LostState(machine.Replica!.Core.Term, machine.Replica.Core.LastEntry.Index, VoteAtStart: default);
 
     /// <summary>Called when a node has learned that its directory is an older copy.</summary>
-    public void Refused(DeployedNode node, Exception finding)
+    /// <param name="hasDiskFailed">True if a fault of the disk may have kept the node from marking its directory.</param>
+    public void Refused(DeployedNode node, Exception finding, bool hasDiskFailed)
     {
         SimAssert.That(node.IsCopy || _rolledBack.ContainsKey(node.Machine), $"{node} stops although nobody touched its disk: {finding.Message}");
-        _refused.Add(node.Machine);
-        run.Coverage.Hit("rolled-back disk refused", node.IsCopy ? 0 : 1);
+        if (!hasDiskFailed)
+        {
+            _refused.Add(node.Machine);
+        }
+
+        cluster.World.Coverage.Hit("rolled-back disk refused", node.IsCopy ? 0 : 1);
     }
 
     public void Started(DeployedNode node)
@@ -75,7 +80,7 @@ internal sealed class DeploymentInvariants(DeploymentRun run)
     public void RefusedAsDuplicate(NodeProcess by, ulong process)
     {
         _duplicates.Add((by.Incarnation, process));
-        run.Coverage.Hit("second process of a member refused");
+        cluster.World.Coverage.Hit("second process of a member refused");
     }
 
     /// <summary>Called when a process has accepted another. A copy looks like a move if its original does not respond, unless the copy was refused
@@ -83,14 +88,14 @@ internal sealed class DeploymentInvariants(DeploymentRun run)
     /// <param name="listed">The other's entry in the member list; null if it has none.</param>
     public void Admitted(NodeProcess by, ulong process, Member? listed)
     {
-        if (by.Node.IsCopy || _isCopyWronglyAdmitted || run.Nodes.First(node => node.Process?.Incarnation == process) is not { IsCopy: true } copy)
+        if (by.Node.IsCopy || _isCopyWronglyAdmitted || cluster.Nodes.First(node => node.Process?.Incarnation == process) is not { IsCopy: true } copy)
         {
             return;
         }
 
         // If the copy should have been refused, the run goes on, and the other rules show the harm.
         _isCopyWronglyAdmitted = _duplicates.Contains((by.Incarnation, process))
-            || (listed is not null && run.ResponderAt(by.Node, listed.PeerAddress) is { Node.IsCopy: false } original && original.Id == listed.Id);
+            || (listed is not null && cluster.ResponderAt(by.Node, listed.PeerAddress) is { Node.IsCopy: false } original && original.Id == listed.Id);
         Exclusion ??= _isCopyWronglyAdmitted ? null : $"{by.Node} takes {copy} for a member that has moved";
     }
 
@@ -98,7 +103,7 @@ internal sealed class DeploymentInvariants(DeploymentRun run)
     public string FindUnsettled()
     {
         KvView? first = null;
-        foreach (DeployedNode node in run.Originals)
+        foreach (DeployedNode node in cluster.Originals)
         {
             if (node.Machine.Replica is not { View: { } view, Status: { Divergence: null, Leader.IsNone: false } status })
             {
@@ -106,9 +111,9 @@ internal sealed class DeploymentInvariants(DeploymentRun run)
             }
 
             Configuration members = status.AppliedConfiguration;
-            if (members.Members.Length != run.Originals.Count || members.IsJoint || !members.IsVoter(status.Id))
+            if (members.Members.Length != cluster.Originals.Count || members.IsJoint || !members.IsVoter(status.Id))
             {
-                return $"{node} is not one of {run.Originals.Count} voters";
+                return $"{node} is not one of {cluster.Originals.Count} voters";
             }
 
             Member entry = members.Find(status.Id)!;

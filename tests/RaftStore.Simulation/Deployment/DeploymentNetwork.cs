@@ -14,7 +14,7 @@ using RaftStore.Simulation.Membership;
 namespace RaftStore.Simulation.Deployment;
 
 /// <summary>Replaces DNS and the short connections of one process: probes, the bootstrap, and requests to join.</summary>
-internal sealed class DeploymentNetwork(DeploymentRun run, NodeProcess caller) : IBootstrapNetwork
+internal sealed class DeploymentNetwork(DeployedCluster cluster, NodeProcess caller) : IBootstrapNetwork
 {
     private const string NoResponse = "nobody responds";
 
@@ -48,8 +48,8 @@ internal sealed class DeploymentNetwork(DeploymentRun run, NodeProcess caller) :
     /// <returns>The process that responds at the address; null if there is none.</returns>
     private async Task<NodeProcess?> ReachAsync(string address, int timeoutMs)
     {
-        await caller.DelayAsync(run.IsSilent(caller.Node, address) ? timeoutMs : 1);
-        return run.ResponderAt(caller.Node, address);
+        await caller.DelayAsync(cluster.IsSilent(caller.Node, address) ? timeoutMs : 1);
+        return cluster.ResponderAt(caller.Node, address);
     }
 
     /// <summary>Both ends of a connection between initial members.</summary>

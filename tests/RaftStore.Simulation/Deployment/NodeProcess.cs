@@ -11,6 +11,7 @@ using RaftStore.Node.Messages;
 using RaftStore.Node.Runtime;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Members;
+using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 
@@ -19,7 +20,7 @@ namespace RaftStore.Simulation.Deployment;
 /// <summary>One run of a node's program. It connects the same production classes as <see cref="NodeHost"/>, on simulated sockets.</summary>
 internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
 {
-    private readonly DeploymentRun _run;
+    private readonly DeployedCluster _cluster;
     private readonly ServerSettings _settings;
     private readonly ProcessClock _clock;
     private readonly RandomStream _random;
@@ -30,18 +31,21 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     private Bootstrapper? _bootstrapper;
     private StartedNode? _started;
 
-    public NodeProcess(DeploymentRun run, DeployedNode node)
-        : this(run, node, SettingsOf(run, node), new ProcessClock(run, node.Machine))
+    public NodeProcess(DeployedCluster cluster, DeployedNode node)
+        : this(cluster, node, SettingsOf(cluster, node), new ProcessClock(cluster.World, node.Machine))
     {
     }
 
-    private NodeProcess(DeploymentRun run, DeployedNode node, ServerSettings settings, ProcessClock clock)
+    private NodeProcess(DeployedCluster cluster, DeployedNode node, ServerSettings settings, ProcessClock clock)
         : base(settings, clock)
     {
-        (_run, Node, _settings, _clock) = (run, node, settings, clock);
-        _random = new RandomStream(run.Seed, $"process of machine {node.Machine.Number} from {run.Events.NowUs}");
+        _cluster = cluster;
+        Node = node;
+        _settings = settings;
+        _clock = clock;
+        _random = new RandomStream(cluster.World.Seed, $"process of machine {node.Machine.Number} from {cluster.World.Events.NowUs}");
         _scheduler = new VirtualScheduler(clock, _random);
-        _network = new DeploymentNetwork(run, this);
+        _network = new DeploymentNetwork(cluster, this);
         _members = new MemberService(this, new Authorizer(this), settings);
         Incarnation = _random.NextBits();
         Limits = new PeerLimits { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs };
@@ -80,7 +84,10 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
                 Run(identity);
             }
 
-            _bootstrapper.Begin();
+            if (!_clock.HasEnded)
+            {
+                _bootstrapper.Begin();
+            }
         }
         catch (DataDirectoryException refusal)
         {
@@ -93,7 +100,7 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     {
         NodeIdentity identity = Node.Machine.Identity!;
         PeerIdentity self = new(identity.Cluster, identity.Node, identity.Name, _settings.Advertise, _settings.PeerAdvertise) { Incarnation = Incarnation };
-        Transport = new SimulatedPeerTransport(_run, this, self, new PeerDirectory(self, _bootstrapper!.AddressesToTry), _random);
+        Transport = new SimulatedPeerTransport(_cluster, this, self, new PeerDirectory(self, _bootstrapper!.AddressesToTry), _random);
         _started = new StartedNode(identity, new Replica(options with { Time = Time }, start, Transport), Clock.NowMs);
         return _started.Replica;
     }
@@ -132,18 +139,16 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     {
         if (OlderCopyGuard.Shows(exception))
         {
-            _run.OnRefused(Node, exception);
-            exception = OlderCopyGuard.Refuse(_directory!, _settings, exception);
+            Refuse(exception);
         }
-
-        if (exception is DataDirectoryException refusal)
+        else if (exception is DataDirectoryException refusal)
         {
             Node.Restart($"exit code 3: {refusal.Message}");
         }
         else
         {
             // The caller may be a background task that nobody awaits, so the exception has to leave through an event.
-            _run.Events.After(0, () => ExceptionDispatchInfo.Throw(exception));
+            _cluster.World.Events.After(0, () => ExceptionDispatchInfo.Throw(exception));
         }
     }
 
@@ -156,16 +161,16 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
     }
 
     public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-        _run.Trace.Print($"{Node}: {formatter(state, exception)}");
+        _cluster.World.Trace.Print($"{Node}: {formatter(state, exception)}");
 
     public bool IsEnabled(LogLevel logLevel) => true;
 
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;
 
-    private static ServerSettings SettingsOf(DeploymentRun run, DeployedNode node)
+    private static ServerSettings SettingsOf(DeployedCluster cluster, DeployedNode node)
     {
-        bool discovers = run.UsesDiscovery && !node.IsCopy;
+        bool discovers = cluster.UsesDiscovery && !node.IsCopy;
         return new ServerSettings
         {
             Name = node.Name,
@@ -179,13 +184,33 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         };
     }
 
+    private void Refuse(Exception finding)
+    {
+        try
+        {
+            DataDirectoryException refusal = OlderCopyGuard.Refuse(_directory!, _settings, finding);
+            _cluster.OnRefused(Node, finding, hasDiskFailed: refusal.Message.Contains("may not notice", StringComparison.Ordinal));
+            Node.Restart($"exit code 3: {refusal.Message}");
+        }
+        catch (SimulatedPowerCutException)
+        {
+            _cluster.OnRefused(Node, finding, hasDiskFailed: true);
+            Node.Restart("it loses power while it marks its directory", cutsPower: true);
+        }
+    }
+
     private void Run(NodeIdentity identity)
     {
         // The machine locks the directory itself.
         _directory!.Dispose();
-        _run.Coverage.Hit("node joined through the service for members", identity.Instance != 0 && Node.Machine.Id.IsNone ? 1 : 0);
+        _cluster.World.Coverage.Hit("node joined through the service for members", identity.Instance != 0 && Node.Machine.Id.IsNone ? 1 : 0);
         Node.Machine.AssumeIdentity(identity);
-        Node.Machine.Start();
+        Node.Machine.StartReplica();
+        if (_clock.HasEnded)
+        {
+            return;
+        }
+
         _bootstrapper!.BecameMember(identity.Cluster, identity.Node, () => Transport!.Members);
         Start(Transport!.RunAsync);
         Start(new AddressPublisher(StartedReplica, Clock, Transport.Self, ProbeAsync, this).RunAsync);

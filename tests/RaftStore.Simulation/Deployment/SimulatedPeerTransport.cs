@@ -11,16 +11,16 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
 {
     private const int TickMs = 50;
 
-    private readonly DeploymentRun _run;
+    private readonly DeployedCluster _cluster;
     private readonly NodeProcess _process;
     private readonly PeerDirectory _peers;
     private readonly RandomStream _random;
     private readonly DuplicateGuard _duplicates;
     private readonly SortedDictionary<NodeId, Link> _links = [];
 
-    public SimulatedPeerTransport(DeploymentRun run, NodeProcess process, PeerIdentity self, PeerDirectory peers, RandomStream random)
+    public SimulatedPeerTransport(DeployedCluster cluster, NodeProcess process, PeerIdentity self, PeerDirectory peers, RandomStream random)
     {
-        (_run, _process, Self, _peers, _random) = (run, process, self, peers, random);
+        (_cluster, _process, Self, _peers, _random) = (cluster, process, self, peers, random);
         _duplicates = new DuplicateGuard(FindProcess, peer => Disconnect(_links[peer], isSilent: false), process.Time, process);
     }
 
@@ -60,7 +60,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
     }
 
     public bool Send(NodeId to, PeerChannel channel, PeerFrame frame) => _links.GetValueOrDefault(to)?.Outgoing is { } connection
-        && (connection.IsClosed || _run.Network.Send(Node.Key, connection.To.Key, channel, frame));
+        && (connection.IsClosed || _cluster.World.Network.Send(Node.Key, connection.To.Key, channel, frame));
 
     /// <summary>Passes on a frame from a machine, if its connection is still open here.</summary>
     public void Receive(NodeId machine, PeerChannel channel, byte[] frame)
@@ -84,11 +84,11 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
         }
         catch (HandshakeException refusal) when (refusal.Refusal == HandshakeRefusal.Duplicate)
         {
-            _run.Rules.RefusedAsDuplicate(_process, process.Incarnation);
+            _cluster.Rules.RefusedAsDuplicate(_process, process.Incarnation);
             throw;
         }
 
-        _run.Rules.Admitted(_process, process.Incarnation, link?.Peer);
+        _cluster.Rules.Admitted(_process, process.Incarnation, link?.Peer);
     }
 
     /// <summary>Closes all connections.</summary>
@@ -127,25 +127,25 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
             Array.ForEach(Enum.GetValues<PeerChannel>(), channel => _process.StartedReplica.PeerLost(link.Peer.Id, channel));
         }
 
-        if (link.Outgoing is { IsClosed: false } open && _run.Reaches(Node, open.To))
+        if (link.Outgoing is { IsClosed: false } open && _cluster.Reaches(Node, open.To))
         {
-            open.AliveMs = _run.Events.NowMs;
+            open.AliveMs = _cluster.World.Events.NowMs;
         }
 
-        if (link.Outgoing is null && _run.Events.NowMs >= link.NextDialMs)
+        if (link.Outgoing is null && _cluster.World.Events.NowMs >= link.NextDialMs)
         {
             IReadOnlyList<string> addresses = _peers.AddressesOf(link.Peer);
             string address = addresses[link.Failures % addresses.Count];
             if (!TryDial(link, address))
             {
                 link.Failures++;
-                link.NextDialMs = _run.Events.NowMs + link.Backoff.Next() + (_run.IsSilent(Node, address) ? _process.Limits.ConnectTimeoutMs : 0);
+                link.NextDialMs = _cluster.World.Events.NowMs + link.Backoff.Next() + (_cluster.IsSilent(Node, address) ? _process.Limits.ConnectTimeoutMs : 0);
             }
         }
     }
 
-    private bool HasEnded(Connection connection, bool isReset) => _run.Events.NowMs - connection.AliveMs > _process.Limits.SilenceTimeoutMs
-        || (connection.IsClosed && isReset && _run.Reaches(connection.From, connection.To));
+    private bool HasEnded(Connection connection, bool isReset) => _cluster.World.Events.NowMs - connection.AliveMs > _process.Limits.SilenceTimeoutMs
+        || (connection.IsClosed && isReset && _cluster.Reaches(connection.From, connection.To));
 
     private bool TryDial(Link link, string address)
     {
@@ -155,7 +155,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
             return false;
         }
 
-        Connection connection = new(Node, asked.Node) { AliveMs = _run.Events.NowMs };
+        Connection connection = new(Node, asked.Node) { AliveMs = _cluster.World.Events.NowMs };
         asked.Transport!.Serve(connection, new Member(Self.Id, Self.Name, Self.PeerAddress, Self.ClientAddress));
         try
         {
@@ -194,7 +194,7 @@ internal sealed class SimulatedPeerTransport : IPeerTransport, IMemberTransport
     /// <returns>Null if nobody responds, or another node does, or the request is refused.</returns>
     private (NodeProcess Asked, HandshakeResponse Response)? Ask(HandshakeRequest request, string address)
     {
-        if (_run.ResponderAt(Node, address) is not { } asked)
+        if (_cluster.ResponderAt(Node, address) is not { } asked)
         {
             return null;
         }

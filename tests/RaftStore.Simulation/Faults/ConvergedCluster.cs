@@ -1,13 +1,11 @@
 using RaftStore.Kv.Commands;
-using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Faults;
 
 /// <summary>A cluster whose random faults and clients have ended. A single fault is injected here, so that its effect can be checked against a time
 /// limit.</summary>
-/// <param name="runUntil">Runs the world until the condition holds.</param>
-internal sealed class ConvergedCluster(SimulatedWorld world, ClusterInvariants invariants, Action<Func<bool>> runUntil)
+internal sealed class ConvergedCluster(SimulatedWorld world)
 {
     /// <summary>The timeout of one request. The readiness probe has the same.</summary>
     private const long TimeoutMs = 1_000;
@@ -16,7 +14,7 @@ internal sealed class ConvergedCluster(SimulatedWorld world, ClusterInvariants i
 
     private int _keys;
 
-    public Configuration Members => invariants.CommittedConfiguration.Configuration;
+    public Configuration Members => world.Invariants.CommittedConfiguration.Configuration;
 
     /// <summary>The voters that are running.</summary>
     public SimulatedMachine[] Voters => [.. Members.VoterIds.Select(world.Machine).OfType<SimulatedMachine>().Where(machine => machine.IsUp)];
@@ -26,20 +24,6 @@ internal sealed class ConvergedCluster(SimulatedWorld world, ClusterInvariants i
 
     /// <summary>True if a running machine has a damaged disk. Such a machine may stop, or refuse to start again.</summary>
     public bool HasDamage => world.Present.Any(machine => machine.IsDamaged);
-
-    /// <summary>The established leader of the highest term; null if there is none.</summary>
-    public SimulatedMachine? Leader => world.Machines.Where(machine => machine.Replica?.Core.IsEstablishedLeader == true)
-        .MaxBy(machine => machine.Replica!.Core.Term);
-
-    /// <summary>Runs the world until the condition holds, for at most the given milliseconds.</summary>
-    public bool Within(long ms, Func<bool> condition)
-    {
-        long endMs = world.Events.NowMs + ms;
-        runUntil(() => world.Events.NowMs >= endMs || condition());
-        return condition();
-    }
-
-    public void Wait(long ms) => Within(ms, () => false);
 
     /// <summary>Puts a key through a machine, once.</summary>
     /// <returns>True if the key was stored.</returns>
@@ -58,7 +42,7 @@ internal sealed class ConvergedCluster(SimulatedWorld world, ClusterInvariants i
     /// <summary>Repeats an attempt until it succeeds, for at most the given milliseconds.</summary>
     public bool Retry(long ms, Func<bool> attempt)
     {
-        for (long endMs = world.Events.NowMs + ms; world.Events.NowMs < endMs; Wait(RetryMs))
+        for (long endMs = world.Events.NowMs + ms; world.Events.NowMs < endMs; world.RunFor(RetryMs))
         {
             if (attempt())
             {
@@ -78,7 +62,7 @@ internal sealed class ConvergedCluster(SimulatedWorld world, ClusterInvariants i
         where T : struct
     {
         machine.ScheduleLoop(0);
-        Within(2 * TimeoutMs, () => request.IsCompleted);
+        world.Within(2 * TimeoutMs, () => request.IsCompleted);
         return request is { IsCompleted: true, Result: var result } ? result : null;
     }
 }

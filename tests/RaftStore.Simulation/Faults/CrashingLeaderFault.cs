@@ -34,9 +34,9 @@ internal sealed class CrashingLeaderFault(SimulatedWorld world)
         WaitUntilItLeads();
         for (long delayMs = 10_000; delayMs <= 20_000; delayMs *= 2)
         {
-            cluster.Wait(SettleMs);
+            world.RunFor(SettleMs);
             preferred.Kill("it crashes whenever it leads");
-            SimAssert.That(cluster.Within(MaxElectionMs, () => cluster.Leader is not null), $"nobody leads after {preferred.Id} has crashed");
+            SimAssert.That(world.Within(MaxElectionMs, () => world.Leader is not null), $"nobody leads after {preferred.Id} has crashed");
             preferred.Start();
             long startMs = world.Events.NowMs;
             WaitUntilItLeads();
@@ -49,7 +49,7 @@ internal sealed class CrashingLeaderFault(SimulatedWorld world)
 
         world.Coverage.Hit("preferred member waited longer after its second crash");
 
-        void WaitUntilItLeads() => SimAssert.That(cluster.Within(MaxReturnMs, () => preferred.Replica?.Core.IsEstablishedLeader == true),
+        void WaitUntilItLeads() => SimAssert.That(world.Within(MaxReturnMs, () => preferred.Replica?.Core.IsEstablishedLeader == true),
             $"{preferred.Id} is preferred and healthy, but does not get leadership");
     }
 }

@@ -32,13 +32,6 @@ internal sealed class DiskFault
         _random = new RandomStream(world.Seed, "disk trouble");
     }
 
-    public void Start()
-    {
-        Every(_world.Profile.DiskErrorEveryMs, Fail);
-        Every(_world.Profile.DiskFullEveryMs, Fill);
-        Every(_world.Profile.DamageEveryMs, Rot);
-    }
-
     /// <summary>Starts the process on a machine.</summary>
     /// <returns>False if a disk fault prevented the start.</returns>
     public bool Start(SimulatedMachine machine, Action boot)
@@ -48,6 +41,10 @@ internal sealed class DiskFault
             boot();
             CheckKnown(machine);
             return true;
+        }
+        catch (Exception exception) when (machine.Deployed?.Expects(exception) == true)
+        {
+            machine.Deployed.Exit(exception);
         }
         catch (SimulatedPowerCutException)
         {
@@ -83,6 +80,10 @@ internal sealed class DiskFault
             SimAssert.That(machine.Disk.IoErrors == 0, $"the disk of {machine.Id} failed with EIO, but its node keeps running");
             return true;
         }
+        catch (Exception exception) when (machine.Deployed?.Expects(exception) == true)
+        {
+            machine.Deployed.Exit(exception);
+        }
         catch (SimulatedPowerCutException)
         {
             machine.PowerCut();
@@ -115,6 +116,11 @@ internal sealed class DiskFault
             machine.ApplyDelay.RunLoop();
             return true;
         }
+        catch (Exception exception) when (machine.Deployed?.Expects(exception) == true)
+        {
+            machine.Deployed.Exit(exception);
+            return false;
+        }
         catch (RaftInvariantException exception)
         {
             throw new SimulationFailureException($"machine {machine.Id} stops itself: {exception.Message}", exception);
@@ -136,26 +142,9 @@ internal sealed class DiskFault
         _membership.LoseDisk(machine);
     }
 
-    private void Every(int meanMs, Action<SimulatedMachine> strike)
+    public void Fail()
     {
-        if (meanMs == 0)
-        {
-            return;
-        }
-
-        _world.Events.After(_random.Between(1, 2000L * meanMs), () =>
-        {
-            if (!_world.IsHealed)
-            {
-                IReadOnlyList<SimulatedMachine> present = _world.Present;
-                strike(present[_random.Below(present.Count)]);
-                Every(meanMs, strike);
-            }
-        });
-    }
-
-    private void Fail(SimulatedMachine machine)
-    {
+        SimulatedMachine machine = _world.DrawPresent(_random);
         bool isLasting = _random.OneIn(2);
         int errno = _random.Below(4) switch { 0 => QuotaExceeded, 1 => NoSpace, _ => IoError };
         machine.Disk.FailAfter(_random.Between(1, 60), errno, isLasting ? long.MaxValue : _random.Between(1, 3));
@@ -163,8 +152,9 @@ internal sealed class DiskFault
         RestartLater(machine);
     }
 
-    private void Fill(SimulatedMachine machine)
+    public void Fill()
     {
+        SimulatedMachine machine = _world.DrawPresent(_random);
         long refusedBefore = machine.Disk.RefusedForSpace;
         machine.Disk.CapacityBytes = machine.Disk.UsedBytes + (_random.OneIn(3) ? _random.Between(0, 150_000) : 0);
         _world.Trace.Print($"{machine.Id}'s disk has {machine.Disk.CapacityBytes - machine.Disk.UsedBytes} bytes left");
@@ -178,8 +168,10 @@ internal sealed class DiskFault
         });
     }
 
+    public void Rot() => Rot(_world.DrawPresent(_random));
+
     // Damages a disk, whether its process runs or not. A machine with a damaged disk counts as lost, since any later read may hit the damage.
-    private void Rot(SimulatedMachine machine)
+    public void Rot(SimulatedMachine machine)
     {
         if (_membership.IsChangingVoters || machine.IsDamaged || machine.Replica is not { } replica || !_membership.Budget.CanLose([machine]))
         {
@@ -238,11 +230,5 @@ internal sealed class DiskFault
         return true;
     }
 
-    private void RestartLater(SimulatedMachine machine) => _world.Events.After(_random.Between(10_000, 4_000_000), () =>
-    {
-        if (!machine.IsUp)
-        {
-            machine.Start();
-        }
-    });
+    private void RestartLater(SimulatedMachine machine) => machine.StartAfter(_random.Between(10_000, 4_000_000));
 }

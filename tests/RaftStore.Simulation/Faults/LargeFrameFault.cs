@@ -10,33 +10,23 @@ internal sealed class LargeFrameFault(SimulatedWorld world)
 
     private readonly RandomStream _random = new(world.Seed, "large frames");
 
-    // Only some runs have this fault, because little else happens while the leader is stalled.
-    private bool IsOn => world.Seed % 28 is 9 or 27;
-
-    /// <summary>In runs with other link faults, limits the leader's links until the network is repaired.</summary>
-    public void Start()
+    public void Strike()
     {
-        world.Network.Reopened = Reopened;
-        if (IsOn && world.Profile.PartitionEveryMs > 0)
+        if (world.Leader is { } leader)
         {
-            world.Events.After(_random.Between(1_000_000, 5_000_000), () =>
-            {
-                if (!world.IsHealed && world.Machines.FirstOrDefault(machine => machine.Replica?.Core.Role == RaftRole.Leader) is { } leader)
-                {
-                    Limit(leader);
-                }
-            });
+            Limit(leader);
         }
     }
 
     /// <summary>Limits a machine's links until the network is repaired.</summary>
     public void Limit(SimulatedMachine machine)
     {
+        world.Network.Reopened = Reopened;
         bool isBothWays = _random.OneIn(2);
         foreach (SimulatedMachine other in world.Present.Where(other => other != machine))
         {
-            world.Network.LimitFrames(machine.Id, other.Id, MaxFrameBytes);
-            world.Network.LimitFrames(other.Id, machine.Id, isBothWays ? MaxFrameBytes : 0);
+            world.Network.LimitFrames(machine.LinkId, other.LinkId, MaxFrameBytes);
+            world.Network.LimitFrames(other.LinkId, machine.LinkId, isBothWays ? MaxFrameBytes : 0);
         }
 
         world.Trace.Print($"the links {(isBothWays ? "of" : "from")} {machine.Id} drop frames above {MaxFrameBytes} bytes");

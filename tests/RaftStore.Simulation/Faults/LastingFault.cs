@@ -4,7 +4,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Injects random faults that nobody repairs, one at a time, while a client overwrites a few keys. The nemesis ends its faults so soon that a cluster
+/// <summary>Injects random faults that nobody repairs, one at a time, while a client overwrites a few keys. Other faults end so soon that a cluster
 /// can wait them out. Whatever the fault, puts must succeed if a majority is healthy, and a node that reports ready must be able to commit.</summary>
 internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFrames)
 {
@@ -34,11 +34,11 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
         {
             SimulatedMachine[] voters = cluster.Voters;
             SimAssert.That(cluster.PutsWithin(MaxRecoveryMs, voters[0], MaxValueBytes), "a healthy cluster refuses a put");
-            SimulatedMachine victim = (_random.OneIn(2) ? cluster.Leader : null) ?? voters[_random.Below(voters.Length)];
+            SimulatedMachine victim = (_random.OneIn(2) ? world.Leader : null) ?? voters[_random.Below(voters.Length)];
             (string what, bool isSurvivable, Action end) = Inject(cluster, victim);
             world.Trace.Print($"a lasting fault begins: {what}");
             SimAssert.That(Write(cluster, voters) || !isSurvivable, $"puts keep failing while {what}: {string.Join("; ", voters.Select(Describe))}");
-            cluster.Wait(MaxNoticeMs);
+            world.RunFor(MaxNoticeMs);
             foreach (SimulatedMachine machine in world.Present)
             {
                 SimAssert.That(!cluster.IsReady(machine) || cluster.PutsWithin(MaxRecoveryMs, machine, 1),
@@ -49,7 +49,7 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
             world.Coverage.Hit("leader whose entries reached no majority gave way", hasGivenWay ? 1 : 0);
             world.Coverage.Hit("history gave way to small disks", voters.Count(voter => voter.Replica?.Status.DiskCompactedRevision > 0));
             end();
-            cluster.Wait(MaxNoticeMs);
+            world.RunFor(MaxNoticeMs);
         }
     }
 
@@ -98,7 +98,7 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
     private bool Write(ConvergedCluster cluster, SimulatedMachine[] machines)
     {
         (int mostBytes, int place) = (MaxValueBytes >> (3 * _random.Below(2)), _random.Below(machines.Length));
-        for (long endMs = world.Events.NowMs + WriteMs; world.Events.NowMs < endMs; cluster.Wait(_random.Between(0, 200)))
+        for (long endMs = world.Events.NowMs + WriteMs; world.Events.NowMs < endMs; world.RunFor(_random.Between(0, 200)))
         {
             // Random characters hardly compress.
             byte[] value = [.. Enumerable.Range(0, (int)_random.Between(1, mostBytes)).Select(_ => (byte)_random.Between('!', '~'))];

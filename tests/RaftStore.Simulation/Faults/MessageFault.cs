@@ -8,37 +8,13 @@ namespace RaftStore.Simulation.Faults;
 
 /// <summary>Sends forged messages, either as a non-member or as a member with an impossible term. The attacker knows the cluster id and every node's term,
 /// which are not secret. The run's final, fault-free phase checks that the forged messages have not prevented elections.</summary>
-internal sealed class MessageFault
+internal sealed class MessageFault(SimulatedWorld world)
 {
-    private readonly SimulatedWorld _world;
-    private readonly RandomStream _random;
+    private readonly RandomStream _random = new(world.Seed, "forged messages");
 
-    public MessageFault(SimulatedWorld world)
+    public void Strike()
     {
-        _world = world;
-        _random = new RandomStream(world.Seed, "intruder");
-    }
-
-    public void Start()
-    {
-        if (_random.OneIn(2))
-        {
-            Again(_random.Between(50, 2_000));
-        }
-    }
-
-    private void Again(long meanMs) => _world.Events.After(_random.Between(1, 2000 * meanMs), () =>
-    {
-        if (!_world.IsHealed)
-        {
-            Speak();
-            Again(meanMs);
-        }
-    });
-
-    private void Speak()
-    {
-        IReadOnlyList<SimulatedMachine> present = _world.Present;
+        IReadOnlyList<SimulatedMachine> present = world.Present;
         if (present.Count == 0 || present[_random.Below(present.Count)] is not { Replica: { } replica } victim)
         {
             return;
@@ -53,9 +29,9 @@ internal sealed class MessageFault
 
         long[] steps = [0, 1, 100, 1L << 40, (1L << 60) - replica.Core.Term];
         long term = Math.Max(1, replica.Core.Term + steps[isForeign ? _random.Below(steps.Length) : _random.Between(3, 4)]);
-        PeerFrame frame = MessageEncoder.Encode(_world.Cluster, Draw(from, victim.Id, term), out PeerChannel channel);
+        PeerFrame frame = MessageEncoder.Encode(victim.Identity!.Cluster, Draw(from, victim.Id, term), out PeerChannel channel);
         victim.Receive(from, channel, SimulatedNetwork.Flatten(frame));
-        _world.Coverage.Hit(isForeign ? "non-member sent a message" : "impossible term sent in a member's name");
+        world.Coverage.Hit(isForeign ? "non-member sent a message" : "impossible term sent in a member's name");
     }
 
     private Message Draw(NodeId from, NodeId to, long term)

@@ -15,7 +15,7 @@ internal sealed class OutageFault(SimulatedWorld world, MembershipWorkload membe
 
     private readonly RandomStream _random = new(world.Seed, "outages");
 
-    public void Inject(ConvergedCluster cluster)
+    public void Inject()
     {
         // Runs with other faults of machines have outages of their own.
         if (world.Profile.HasMachineFaults)
@@ -35,18 +35,18 @@ internal sealed class OutageFault(SimulatedWorld world, MembershipWorkload membe
                 membership.Join(joiner, autoPromote: _random.OneIn(3), NodeId.None);
             }
 
-            cluster.Within(MaxJoinMs, () => joiner.IsUp);
+            world.Within(MaxJoinMs, () => joiner.IsUp);
         }
 
         for (int i = 0; i < Outages; i++)
         {
-            cluster.Wait(_random.Between(0, MaxPauseMs));
+            world.RunFor(_random.Between(0, MaxPauseMs));
             world.Coverage.Hit("all machines with services stopped at once");
             List<SimulatedMachine> stopped = [.. world.Present.Where(machine => machine.IsUp).OrderBy(_ => _random.NextBits())];
             stopped.ForEach(_random.OneIn(2) ? machine => machine.PowerCut() : machine => machine.Kill("killed"));
             foreach (SimulatedMachine machine in stopped)
             {
-                cluster.Wait(_random.Between(0, MaxPauseMs));
+                world.RunFor(_random.Between(0, MaxPauseMs));
                 machine.Start();
             }
         }

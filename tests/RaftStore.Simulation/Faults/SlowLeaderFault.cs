@@ -24,40 +24,31 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
     /// time.</summary>
     private const long WatchMs = 14_000;
 
-    private readonly RandomStream _random = new(world.Seed, "slow leader");
+    private readonly RandomStream _random = new(world.Seed, "slow links");
     private readonly Dictionary<NodeId, TransferAttempt> _transfers = [];
 
-    private SimulatedMachine? Leader => world.Machines.Where(machine => machine.Replica?.Core.IsEstablishedLeader == true)
-        .MaxBy(machine => machine.Replica!.Core.Term);
-
-    /// <summary>In half of the runs, delays the leader's links until the network is repaired.</summary>
-    public void Start()
+    /// <summary>Delays the leader's links until the network is repaired.</summary>
+    public void Strike()
     {
-        if (_random.OneIn(2))
+        if (world.Leader is { } leader)
         {
-            return;
+            Delay(leader);
         }
-
-        world.Events.After(_random.Between(2_000_000, 7_000_000), () =>
-        {
-            if (!world.IsHealed && Leader is { } leader)
-            {
-                Delay(leader);
-            }
-        });
     }
 
-    /// <summary>In some runs, gives one voter the highest priority and restarts it. The voter with the highest priority must become leader. Once that voter's
-    /// links are slow, it must step down and stay a follower. Call this method only after the cluster has converged.</summary>
+    /// <summary>In some runs, checks the policy with a random voter. Call this method only after the cluster has converged.</summary>
     public void CheckPolicy(ConvergedCluster cluster)
     {
-        SimulatedMachine[] voters = cluster.Voters;
-        if (!_random.OneIn(12) || !cluster.HasSpareVoter)
+        if (_random.OneIn(12) && cluster.HasSpareVoter)
         {
-            return;
+            CheckPolicy(cluster.Voters[_random.Below(cluster.Voters.Length)]);
         }
+    }
 
-        SimulatedMachine preferred = voters[_random.Below(voters.Length)];
+    /// <summary>Gives a voter the highest priority and restarts it. It must become leader. Once its links are slow, it must step down and stay a
+    /// follower.</summary>
+    public void CheckPolicy(SimulatedMachine preferred)
+    {
         if (preferred.IsDamaged)
         {
             // It may refuse to start again.
@@ -67,14 +58,14 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
         preferred.LeaderPriority = int.MaxValue;
         preferred.Kill("it gets the highest priority");
         preferred.Start();
-        SimAssert.That(cluster.Within(MaxReturnMs, IsLeading), $"{preferred.Id} is preferred and healthy, but does not get leadership");
-        SimAssert.That(!cluster.Within(CalmMs, () => !IsLeading()), $"{preferred.Id} is preferred and healthy, but loses leadership");
+        SimAssert.That(world.Within(MaxReturnMs, IsLeading), $"{preferred.Id} is preferred and healthy, but does not get leadership");
+        SimAssert.That(!world.Within(CalmMs, () => !IsLeading()), $"{preferred.Id} is preferred and healthy, but loses leadership");
 
         long term = preferred.Replica!.Core.Term;
         Delay(preferred);
-        SimAssert.That(cluster.Within(MaxTransferMs, () => Leader is { } leader && leader != preferred),
+        SimAssert.That(world.Within(MaxTransferMs, () => world.Leader is { } leader && leader != preferred),
             $"{preferred.Id} still leads after 10 s with slow links");
-        SimAssert.That(!cluster.Within(WatchMs, () => IsLeading() && preferred.Replica.Core.Term > term),
+        SimAssert.That(!world.Within(WatchMs, () => IsLeading() && preferred.Replica.Core.Term > term),
             $"{preferred.Id} gets leadership back although its links are slow");
         world.Coverage.Hit("preferred member with slow links stayed a follower");
         world.Network.Heal();
@@ -101,8 +92,8 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
         (long outUs, long inUs) = (directions == 0 ? 0 : delayUs, directions == 1 ? 0 : delayUs);
         foreach (SimulatedMachine other in world.Present.Where(other => other != machine))
         {
-            world.Network.Delay(machine.Id, other.Id, outUs);
-            world.Network.Delay(other.Id, machine.Id, inUs);
+            world.Network.Delay(machine.LinkId, other.LinkId, outUs);
+            world.Network.Delay(other.LinkId, machine.LinkId, inUs);
         }
 
         world.Trace.Print($"the links of {machine.Id} are slow: {outUs / 1000} ms out, {inUs / 1000} ms in");

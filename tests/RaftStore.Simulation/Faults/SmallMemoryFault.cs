@@ -28,24 +28,24 @@ internal sealed class SmallMemoryFault(SimulatedWorld world, MembershipWorkload 
         }
 
         SimAssert.That(cluster.PutsWithin(MaxStepMs, cluster.Voters[0], (int)SmallBytes), "a healthy cluster refuses a put");
-        if (world.Profile.MembershipEveryMs > 0)
+        if (world.Profile.Has(Fault.Membership))
         {
             SimulatedMachine joiner = world.AddMachine();
             joiner.MemoryQuotaBytes = SmallBytes;
             membership.Join(joiner, autoPromote: true, NodeId.None);
-            SimAssert.That(cluster.Within(MaxStepMs, () => joiner.IsUp), $"{joiner.Name} cannot join a healthy cluster");
-            cluster.Wait(WatchMs);
+            SimAssert.That(world.Within(MaxStepMs, () => joiner.IsUp), $"{joiner.Name} cannot join a healthy cluster");
+            world.RunFor(WatchMs);
             SimAssert.That(!cluster.Members.IsVoter(joiner.Id), $"{joiner.Id} is promoted, although it has too little memory for the store");
             CheckHarmless(cluster, joiner);
             world.Coverage.Hit("learner with too little memory was not promoted");
-            SimAssert.That(cluster.Within(MaxStepMs, () => cluster.Members.IsVoter(joiner.Id)), $"{joiner.Id} has enough memory now, but is not promoted");
+            SimAssert.That(world.Within(MaxStepMs, () => cluster.Members.IsVoter(joiner.Id)), $"{joiner.Id} has enough memory now, but is not promoted");
         }
 
         if (cluster.Members.VoterIds.Length >= 3)
         {
             SimulatedMachine voter = cluster.Voters[_random.Below(cluster.Voters.Length)];
             Restart(voter, SmallBytes);
-            cluster.Wait(WatchMs);
+            world.RunFor(WatchMs);
             CheckHarmless(cluster, voter);
             world.Coverage.Hit("voter with too little memory stopped no put");
         }
@@ -63,7 +63,7 @@ internal sealed class SmallMemoryFault(SimulatedWorld world, MembershipWorkload 
     private void CheckHarmless(ConvergedCluster cluster, SimulatedMachine small)
     {
         SimAssert.That(cluster.PutsWithin(MaxStepMs, cluster.Voters[0], 1), $"the cluster refuses puts, because {small.Id} has too little memory");
-        SimAssert.That(cluster.Within(MaxStepMs, () => cluster.Leader?.Replica!.Status.SmallMembers.Any(member => member.Id == small.Id) == true),
+        SimAssert.That(world.Within(MaxStepMs, () => world.Leader?.Replica!.Status.SmallMembers.Any(member => member.Id == small.Id) == true),
             $"the leader does not report that {small.Id} has too little memory");
         Restart(small, MemoryQuotas.Draw(world.Seed, small.Number));
     }

@@ -1,7 +1,5 @@
-using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
-using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 
@@ -9,41 +7,29 @@ namespace RaftStore.Simulation.Faults;
 
 /// <summary>Corrupts the state of one machine. While the machine is down, one value in its newest snapshot is changed, and all checksums are kept valid. Only a
 /// comparison of states between machines can detect this corruption.</summary>
-internal sealed class StateFault
+internal sealed class StateFault(SimulatedWorld world)
 {
     /// <summary>A machine whose state differs from the leader's at the same index must be quarantined within this time after the last write.</summary>
     private const long FoundWithinUs = 10_000_000;
 
-    private readonly SimulatedWorld _world;
-    private readonly MembershipWorkload _membership;
-    private readonly Workload _workload;
-    private readonly InjectedCorruption _corruption;
-    private readonly RandomStream _random;
+    private readonly InjectedCorruption _corruption = world.Invariants.Corruption;
+    private readonly RandomStream _random = new(world.Seed, "state forger");
     private readonly List<SimulatedRepairOperator> _repairs = [];
     private readonly SortedDictionary<int, long> _differsSinceUs = [];
 
-    public StateFault(SimulatedWorld world, MembershipWorkload membership, Workload workload)
-    {
-        (_world, _membership, _workload, _corruption) = (world, membership, workload, workload.Invariants.Corruption);
-        _random = new RandomStream(world.Seed, "state forger");
-    }
-
     public void Start()
     {
-        if (_world.Profile.CorruptsState)
-        {
-            _corruption.Victim = _world.Machines[_random.Below(_world.Profile.Machines)];
-            _repairs.AddRange(_world.Machines.Select(machine =>
-                new SimulatedRepairOperator(_world, _membership, _random, machine, () => machine.Replica!.View is { } view && !_corruption.IsIn(view))));
-            Corrupt();
-            Again();
-        }
+        _corruption.Victim = world.Machines[_random.Below(world.Profile.Machines)];
+        _repairs.AddRange(world.Machines.Select(machine =>
+            new SimulatedRepairOperator(world, world.Membership, _random, machine, () => machine.Replica!.View is { } view && !_corruption.IsIn(view))));
+        Corrupt();
+        Again();
     }
 
-    private void Again() => _world.Events.After(_random.Between(100_000, 1_000_000), () =>
+    private void Again() => world.Events.After(_random.Between(100_000, 1_000_000), () =>
     {
         _repairs.ForEach(repair => repair.Look());
-        foreach (SimulatedMachine machine in _world.Machines)
+        foreach (SimulatedMachine machine in world.Machines)
         {
             CheckFound(machine);
         }
@@ -51,13 +37,8 @@ internal sealed class StateFault
         Again();
     });
 
-    private void Corrupt() => _world.Events.After(_random.Between(500_000, 4_000_000), () =>
+    private void Corrupt() => world.Later(_random.Between(500_000, 4_000_000), () =>
     {
-        if (_world.IsHealed)
-        {
-            return;
-        }
-
         if (_corruption.Victim!.IsUp)
         {
             _corruption.Victim.Kill("somebody turns it off");
@@ -71,9 +52,9 @@ internal sealed class StateFault
         }
         else
         {
-            _world.Coverage.Hit("state corrupted on disk");
+            world.Coverage.Hit("state corrupted on disk");
             (string key, long revision) = _corruption.Version;
-            _world.Trace.Print($"{_corruption.Victim.Id}'s state is corrupted: the value of '{key}' at revision {revision}");
+            world.Trace.Print($"{_corruption.Victim.Id}'s state is corrupted: the value of '{key}' at revision {revision}");
         }
 
         _corruption.Victim.Start();
@@ -89,25 +70,25 @@ internal sealed class StateFault
         if (replica.Status.Divergence is DivergenceReport report)
         {
             bool isWrong = _corruption.IsIn(replica.View);
-            _world.Coverage.Hit("corrupt state detected", isWrong ? 1 : 0);
+            world.Coverage.Hit("corrupt state detected", isWrong ? 1 : 0);
             SimAssert.That(isWrong || _corruption.HasSpread || !report.HasMajority || machine == _corruption.Victim,
                 $"{machine.Id} has the correct state, but is quarantined because of a majority's report: {report}");
             _differsSinceUs.Remove(machine.Number);
             return;
         }
 
-        SimulatedMachine? leader = _world.Machines.FirstOrDefault(one => one.Replica is { Core.Role: Raft.RaftRole.Leader } leading
+        SimulatedMachine? leader = world.Machines.FirstOrDefault(one => one.Replica is { Core.Role: Raft.RaftRole.Leader } leading
             && leading.Core.Term == replica.Core.Term);
-        bool differs = _workload.IsFinished && replica.View is { } own && leader?.Replica!.View is { } leaders && leaders.AppliedIndex == own.AppliedIndex
+        bool differs = world.Workload!.IsFinished && replica.View is { } own && leader?.Replica!.View is { } leaders && leaders.AppliedIndex == own.AppliedIndex
             && leaders.Hash != own.Hash;
         if (!differs)
         {
             _differsSinceUs.Remove(machine.Number);
         }
-        else if (!_differsSinceUs.TryAdd(machine.Number, _world.Events.NowUs))
+        else if (!_differsSinceUs.TryAdd(machine.Number, world.Events.NowUs))
         {
             long sinceUs = _differsSinceUs[machine.Number];
-            SimAssert.That(_world.Events.NowUs - sinceUs < FoundWithinUs,
+            SimAssert.That(world.Events.NowUs - sinceUs < FoundWithinUs,
                 $"{machine.Id} has differed from its leader for {sinceUs / 1000} ms, and nobody has noticed");
         }
     }

@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Primitives;
 using RaftStore.Simulation.Applications;
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
@@ -17,11 +18,20 @@ namespace RaftStore.Simulation.Http;
 [SuppressMessage("Design", "CA1001:Types that own disposable fields should be disposable", Justification = "The token source has no timer.")]
 internal sealed class HttpExchange(ClientMachine client, SimulatedServers servers, HttpRequestMessage request, int faultsPerMille)
 {
+    public const string GrpcType = "application/grpc";
+
     private const long MaxLatencyUs = 500;
     private const long ConnectTimeoutUs = 1_000_000;
 
     private static readonly PipeOptions Inline =
         new(readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: 0, useSynchronizationContext: false);
+
+    /// <summary>The node reads in its own events.</summary>
+    private static readonly PipeOptions OnContext =
+        new(readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: 0, useSynchronizationContext: true);
+
+    // Only gRPC streams its request. Any other request arrives with its whole body.
+    private readonly Pipe? _messages = request.Content?.Headers.ContentType?.MediaType == GrpcType ? new(OnContext) : null;
 
     private readonly SimulatedMachine _node = servers.NodeAt(request.RequestUri!);
     private readonly TaskCompletionSource<HttpResponseMessage> _head = new();
@@ -29,8 +39,13 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
     private readonly CancellationTokenSource _aborted = new();
     private readonly Direction _toNode = new();
     private readonly Direction _toClient = new();
+    private readonly Queue<Func<Task>> _arrived = [];
     private SimulatedHost? _host;
+    private HttpResponseMessage? _response;
     private bool _hasEnded;
+
+    /// <summary>The bytes of the response, for a caller that does not read them from its content.</summary>
+    public PipeReader ResponseBody => _body.Reader;
 
     private RandomStream Random => client.Random;
 
@@ -59,11 +74,11 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
         {
             CancellationTokenRegistration dying = host.Ended.Register(() => ToClient(Reset));
             HttpRequestFeature head = ReadHead(content);
-            ToNode(() => host.Start(async () =>
+            ToProcess(async () =>
             {
                 await ServeAsync(host, head);
                 dying.Unregister();
-            }));
+            });
         }
         else
         {
@@ -73,6 +88,15 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
         return await _head.Task;
     }
 
+    /// <summary>Sends more of a gRPC request, after <see cref="SendAsync"/>.</summary>
+    public void Write(byte[] bytes) => ToProcess(() => _messages!.Writer.WriteAsync(bytes).AsTask());
+
+    /// <summary>Ends a gRPC request.</summary>
+    public void CompleteRequest() => ToProcess(() => _messages!.Writer.CompleteAsync().AsTask());
+
+    /// <summary>Breaks the connection, unless the response has ended.</summary>
+    public void Reset() => Break(new HttpRequestException(HttpRequestError.ResponseEnded, null, new IOException("The connection was reset.")));
+
     private HttpRequestFeature ReadHead(MemoryStream content)
     {
         Uri address = request.RequestUri!;
@@ -80,7 +104,8 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
         HttpRequestFeature head = new()
         {
             Method = request.Method.Method,
-            Protocol = HttpProtocol.Http11,
+            Protocol = _messages is null ? HttpProtocol.Http11 : HttpProtocol.Http2,
+            Path = address.AbsolutePath,
             RawTarget = address.PathAndQuery,
             QueryString = address.Query,
             Body = content,
@@ -90,7 +115,7 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
             head.Headers[name] = string.Join(", ", values);
         }
 
-        head.Headers.ContentLength = request.Content is null ? null : content.Length;
+        head.Headers.ContentLength = request.Content is null || _messages is not null ? null : content.Length;
         return head;
     }
 
@@ -104,10 +129,24 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
         features.Set<IHttpResponseBodyFeature>(response);
         features.Set<IHttpRequestLifetimeFeature>(response);
         features.Set<IHttpRequestBodyDetectionFeature>(response);
+        features.Set<IHttpResponseTrailersFeature>(response);
+        if (_messages is not null)
+        {
+            features.Set<IRequestBodyPipeFeature>(new RequestBody(_messages.Reader));
+        }
+
         await servers.ServeAsync(host, new DefaultHttpContext(features));
         await response.CompleteAsync();
         client.World.Trace.Note(response.StatusCode);
-        ToClient(() => End(error: null));
+        ToClient(() =>
+        {
+            foreach ((string name, StringValues values) in response.Trailers)
+            {
+                _response?.TrailingHeaders.TryAddWithoutValidation(name, $"{values}");
+            }
+
+            End(error: null);
+        });
     }
 
     private void Send(ServerResponse response, byte[] bytes)
@@ -127,6 +166,7 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
                 _ = message.Headers.TryAddWithoutValidation(name, $"{values}") || message.Content.Headers.TryAddWithoutValidation(name, $"{values}");
             }
 
+            _response = message;
             ToClient(() => _head.TrySetResult(message));
         }
 
@@ -146,27 +186,25 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
         }
     }
 
-    private void Reset() => Break(new HttpRequestException(HttpRequestError.ResponseEnded, null, new IOException("The connection was reset.")));
-
     /// <summary>Fails the request on the client's machine, and tells the node.</summary>
     private void Break(Exception error)
     {
         if (!_hasEnded)
         {
-            if (_host is { } host)
+            ToProcess(() =>
             {
-                ToNode(() => host.Start(() =>
-                {
-                    Abort();
-                    return Task.CompletedTask;
-                }));
-            }
-
+                Abort();
+                return Task.CompletedTask;
+            });
             End(error);
         }
     }
 
-    private void Abort() => _aborted.Cancel();
+    private void Abort()
+    {
+        _aborted.Cancel();
+        _messages?.Writer.Complete(new IOException("The client has reset the stream."));
+    }
 
     private void End(Exception? error)
     {
@@ -178,7 +216,20 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
         }
     }
 
-    private void ToNode(Action arrive) => Transmit(_toNode, arrive, (delayUs, deliver) => client.World.Events.After(delayUs, deliver));
+    private void ToProcess(Func<Task> arrive)
+    {
+        if (_host is { } host && !_hasEnded)
+        {
+            Transmit(_toNode, () => Arrive(host, arrive), client.World.Events.After);
+        }
+    }
+
+    // A process starts its work in random order, so each start takes the oldest packet.
+    private void Arrive(SimulatedHost host, Func<Task> work)
+    {
+        _arrived.Enqueue(work);
+        host.Start(() => _arrived.Dequeue()());
+    }
 
     private void ToClient(Action arrive) => Transmit(_toClient, arrive, client.Schedule);
 
@@ -189,7 +240,7 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
         if (!direction.IsLost && !world.IsHealed && Random.PerMille(faultsPerMille))
         {
             // The packet is late, or the connection is dead. The client learns that from a reset, or from a ping without a response.
-            long faultUs = Random.Between(1, Random.OneIn(2) ? 5_000 : 1000 * ClientNemesis.MaxFaultMs);
+            long faultUs = Random.Between(1, Random.OneIn(2) ? 5_000 : 1000 * ApplicationFaults.MaxFaultMs);
             delayUs = Math.Max(delayUs, faultUs);
             if (direction.IsLost = Random.OneIn(2))
             {
@@ -206,6 +257,8 @@ internal sealed class HttpExchange(ClientMachine client, SimulatedServers server
             schedule(direction.LastArrivalUs - world.Events.NowUs, () => direction.InFlight.Dequeue()());
         }
     }
+
+    private sealed record RequestBody(PipeReader Reader) : IRequestBodyPipeFeature;
 
     private sealed class Direction
     {

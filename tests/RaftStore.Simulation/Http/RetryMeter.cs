@@ -1,7 +1,5 @@
 using RaftStore.Client;
 using RaftStore.Simulation.Applications;
-using RaftStore.Simulation.Machines;
-using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Http;

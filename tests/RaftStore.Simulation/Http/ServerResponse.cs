@@ -1,9 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
-using RaftStore.Simulation.Machines;
-using RaftStore.Simulation.Time;
-using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Http;
 
@@ -11,7 +9,7 @@ namespace RaftStore.Simulation.Http;
 /// <param name="send">Receives the bytes of each flush. The first call also sends the status and the headers.</param>
 /// <param name="abort">Resets the request's stream.</param>
 internal sealed class ServerResponse(Action<ServerResponse, byte[]> send, Action abort)
-    : HttpResponseFeature, IHttpResponseBodyFeature, IHttpRequestLifetimeFeature, IHttpRequestBodyDetectionFeature
+    : HttpResponseFeature, IHttpResponseBodyFeature, IHttpRequestLifetimeFeature, IHttpRequestBodyDetectionFeature, IHttpResponseTrailersFeature
 {
     private readonly Stack<Func<Task>> _completed = [];
     private bool _hasStarted;
@@ -21,6 +19,8 @@ internal sealed class ServerResponse(Action<ServerResponse, byte[]> send, Action
     public bool CanHaveBody { get; init; }
 
     public CancellationToken RequestAborted { get; set; }
+
+    public IHeaderDictionary Trailers { get; set; } = new HeaderDictionary();
 
     public PipeWriter Writer => field ??= new BodyWriter(this);
 
@@ -42,7 +42,10 @@ internal sealed class ServerResponse(Action<ServerResponse, byte[]> send, Action
         }
     }
 
-    public void DisableBuffering() => throw new NotSupportedException();
+    public void DisableBuffering()
+    {
+        // Every flush is sent at once.
+    }
 
     public Task SendFileAsync(string path, long offset, long? count, CancellationToken cancellationToken = default) => throw new NotSupportedException();
 

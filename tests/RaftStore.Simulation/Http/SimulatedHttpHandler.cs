@@ -1,7 +1,4 @@
 using RaftStore.Simulation.Applications;
-using RaftStore.Simulation.Machines;
-using RaftStore.Simulation.Time;
-using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Http;
 

@@ -9,61 +9,70 @@ using RaftStore.Cluster.Hosting;
 using RaftStore.Contracts;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Api.Http;
-using RaftStore.Server.Api.Http.Auth;
-using RaftStore.Server.Api.Http.Leases;
-using RaftStore.Server.Api.Http.Locks;
-using RaftStore.Server.Api.Http.Transactions;
-using RaftStore.Server.Api.Http.Watches;
 using RaftStore.Server.Hosting;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Auth;
+using RaftStore.Services.Backup;
+using RaftStore.Services.Inspection;
+using RaftStore.Services.Members;
 using RaftStore.Services.Status;
 using RaftStore.Simulation.Applications;
 using RaftStore.Simulation.Machines;
-using RaftStore.Simulation.Time;
-using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Http;
 
-/// <summary>The server's own middleware and endpoints, around the services of each simulated process. Kestrel and TLS are left out. <c>/v1/cluster</c> and
-/// <c>/v1/status</c> are imitations, because they describe a real machine.</summary>
+/// <summary>The server's own middleware and the endpoints of both APIs, around the services of each simulated process. Kestrel and TLS are left out, and so are
+/// the endpoints that describe a real machine. Clients need <c>/v1/cluster</c> and <c>/v1/status</c>, so these two are imitated.</summary>
 internal sealed class SimulatedServers(SimulatedWorld world)
 {
     private readonly ConditionalWeakTable<SimulatedHost, RequestDelegate> _pipelines = [];
 
-    public static Uri AddressOf(SimulatedMachine node) => new(string.Create(CultureInfo.InvariantCulture, $"http://10.0.0.{node.Number}:7400"));
+    /// <summary>The client address of the machine with a name such as n1. A machine that lost its disk returns at the same address.</summary>
+    public static Uri AddressOf(string name) => new($"http://10.0.0.{name[1..]}:7400");
 
-    public SimulatedMachine NodeAt(Uri address) => world.Machines[int.Parse(address.Host.Split('.')[^1], CultureInfo.InvariantCulture) - 1];
+    /// <summary>The machine at an address. An operator gives the address of a removed member to another.</summary>
+    public SimulatedMachine NodeAt(Uri address)
+    {
+        SimulatedMachine node = world.Machines.Last(machine => machine.Name == $"n{address.Host.Split('.')[^1]}");
+        return node.HasLeft ? world.Present[0] : node;
+    }
 
     /// <summary>Serves a request. Call this method inside the host's process.</summary>
     public Task ServeAsync(SimulatedHost host, HttpContext context) => _pipelines.GetValue(host, Build)(context);
+
+    private ServiceProvider CreateServices(SimulatedHost host, List<EndpointDataSource> sources)
+    {
+        IServiceCollection services = new ServiceCollection()
+            .AddSingleton(host.Settings with { Name = host.Machine.Name }).AddSingleton<ReplicaHost>(host).AddSingleton<MemberHost>(host)
+            .AddSingleton(host.Time).AddSingleton(host.Budget).AddSingleton(host.Permissions).AddSingleton(host.Passwords).AddSingleton(host.Authenticator)
+            .AddSingleton(host.Limits).AddSingleton(host.Fairness).AddSingleton(host.Traffic).AddSingleton(host.Store).AddSingleton(host.History)
+            .AddSingleton(host.Watches).AddSingleton(host.Leases).AddSingleton(host.Locks).AddSingleton(host.Accounts)
+            .AddSingleton<NodeService>().AddSingleton<MemberService>().AddSingleton<BackupService>().AddSingleton<KeyTreeService>()
+            .AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>().AddSingleton<UnauthenticatedStreamLimiter>()
+            .AddSingleton<InternalErrorReporter>().AddSingleton<RequestTelemetry>()
+            .AddSingleton(_ => new Meter(RequestTelemetry.SourceName)).AddSingleton<ILoggerFactory>(new TraceLogger(world, host.Machine.Name))
+            .AddSingleton<EndpointDataSource>(_ => new DefaultEndpointDataSource(sources.SelectMany(source => source.Endpoints)))
+            .AddLogging();
+        EtcdEndpoints.AddServices(services);
+        return services.BuildServiceProvider();
+    }
 
     // ASP.NET Core's routing compiles its tables on the thread pool. Without it, ExactRoutingMiddleware finds the endpoint itself.
     private RequestDelegate Build(SimulatedHost host)
     {
         List<EndpointDataSource> sources = [];
-        ServiceProvider services = new ServiceCollection()
-            .AddSingleton(host.Settings with { Name = host.Machine.Name }).AddSingleton<ReplicaHost>(host).AddSingleton(host.Budget)
-            .AddSingleton(host.Permissions).AddSingleton(host.Authenticator).AddSingleton(host.Limits).AddSingleton(host.Fairness).AddSingleton(host.Store)
-            .AddSingleton(host.Watches).AddSingleton(host.Leases).AddSingleton(host.Locks).AddSingleton(host.Accounts).AddSingleton<NodeService>()
-            .AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>().AddSingleton<UnauthenticatedStreamLimiter>()
-            .AddSingleton<InternalErrorReporter>().AddSingleton<RequestTelemetry>().AddSingleton<IErrorFormat, EtcdErrorFormat>()
-            .AddSingleton(_ => new Meter(RequestTelemetry.SourceName)).AddSingleton<ILoggerFactory>(new TraceLogger(world, host.Machine.Name))
-            .AddSingleton<EndpointDataSource>(_ => new DefaultEndpointDataSource(sources.SelectMany(source => source.Endpoints)))
-            .BuildServiceProvider();
+        ServiceProvider services = CreateServices(host, sources);
         Routes routes = new(services, sources);
-        routes.Create<KvEndpoints>().Map(routes);
-        routes.Create<TransactionEndpoint>().Map(routes);
-        routes.Create<WatchEndpoint>().Map(routes);
-        routes.Create<LeaseEndpoints>().Map(routes);
-        routes.Create<LockEndpoints>().Map(routes);
-        routes.Create<AuthEndpoints>().Map(routes);
-        routes.Create<HealthEndpoints>().Map(routes);
+        routes.MapStoreEndpoints();
         MapCluster(routes, host, services.GetRequiredService<CommonHeaders>());
 
         IApplicationBuilder app = routes.CreateApplicationBuilder();
         app.UseApiMiddleware();
-        app.Run(context => context.GetEndpoint()!.RequestDelegate!(context));
+        app.Run(context =>
+        {
+            context.RequestServices = services;
+            return context.GetEndpoint()!.RequestDelegate!(context);
+        });
         RequestDelegate pipeline = app.Build();
 
         // The runtime keeps every meter alive until it is disposed of. Nobody listens to this one.
@@ -71,15 +80,18 @@ internal sealed class SimulatedServers(SimulatedWorld world)
         return pipeline;
     }
 
-    private void MapCluster(Routes routes, SimulatedHost host, CommonHeaders common)
+    private static void MapCluster(Routes routes, SimulatedHost host, CommonHeaders common)
     {
-        ClusterMember[] members = [.. world.Machines.Select(node => new ClusterMember(node.Id.ToString(), node.Name, "voter", Client: $"{AddressOf(node)}"))];
         RouteGroupBuilder group = routes.MapApiGroup("Cluster", "cluster", RequiredPermission.Authenticated);
         foreach (string path in new[] { "/v1/cluster", "/v1/status" })
         {
-            group.MapGetAndHead(path, (context, _) => new(common.WriteJson(
-                context.Response, new ClusterStatus(common.ClusterText, common.LeaderName, host.StartedReplica.Status.Term) { Members = members })));
+            group.MapGetAndHead(path, (context, _) => new(common.WriteJson(context.Response, Describe())));
         }
+
+        ClusterStatus Describe() => new(common.ClusterText, common.LeaderName, host.StartedReplica.Status.Term)
+        {
+            Members = [.. host.Members!.Voters.Select(voter => new ClusterMember($"{voter.Id}", voter.Name, "voter", Client: $"{AddressOf(voter.Name)}"))],
+        };
     }
 
     private sealed record Routes(IServiceProvider ServiceProvider, ICollection<EndpointDataSource> DataSources) : IEndpointRouteBuilder

@@ -22,13 +22,8 @@ internal sealed class DiskDamageInvariants
         _random = new RandomStream(world.Seed, "damage");
     }
 
-    public void Start() => _world.Events.After(_random.Between(1, MaxEveryUs), () =>
+    public void Start() => _world.Later(_random.Between(1, MaxEveryUs), () =>
     {
-        if (_world.IsHealed)
-        {
-            return;
-        }
-
         if (_world.DrawRunning(_random) is { IsDamaged: false } machine)
         {
             Try(machine);

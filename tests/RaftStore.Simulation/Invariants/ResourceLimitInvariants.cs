@@ -6,6 +6,7 @@ using RaftStore.Node.Writes;
 using RaftStore.Raft.Core;
 using RaftStore.Raft.Replication;
 using RaftStore.Raft.State;
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
 

@@ -10,7 +10,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Leases;
 
-/// <summary>The phases of a <see cref="LeaseRun"/>, in order.</summary>
+/// <summary>The phases of a run with leases, in order.</summary>
 internal enum LeasePhase
 {
     /// <summary>No faults. Each holder keeps its lease, and renews it within half its TTL.</summary>
@@ -27,7 +27,7 @@ internal enum LeasePhase
 }
 
 /// <summary>Clients that hold one lease after another, and send each request to a random machine.</summary>
-internal sealed class LeaseHolders(ClientContext context, LeaseInvariants rules, LeaderNemesis nemesis)
+internal sealed class LeaseHolders(ClientContext context, LeaseInvariants rules)
 {
     /// <summary>How much too long the remaining time of a lease may be, in milliseconds, if the leader renews it in memory.</summary>
     private const long MaxLeaderErrorMs = 300;
@@ -94,7 +94,7 @@ internal sealed class LeaseHolders(ClientContext context, LeaseInvariants rules,
             using ChangeOutcome outcome = await host.Leases.RenewAsync(call, lease.Id);
             if (outcome.Problem is null)
             {
-                rules.Renewed(sent, host.Machine, isDelayed: nemesis.WasPaused(host.Machine, sent.SentMs));
+                rules.Renewed(sent, host.Machine, isDelayed: host.Machine.ResumedMs >= sent.SentMs);
             }
 
             return (host.Machine, outcome.Problem);

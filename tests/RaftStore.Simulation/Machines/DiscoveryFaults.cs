@@ -1,3 +1,4 @@
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;

@@ -88,7 +88,7 @@ internal sealed class MachineWorkers
 
     private void OnDisk(Action work)
     {
-        if (_world.TryRun(_machine, work))
+        if (_world.Disks.Run(_machine, work))
         {
             _machine.ScheduleLoopSoon();
             Schedule();

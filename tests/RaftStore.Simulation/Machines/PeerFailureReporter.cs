@@ -9,13 +9,13 @@ internal sealed class PeerFailureReporter(SimulatedWorld world)
 
     /// <summary>Called when a process has ended on a machine that keeps running. The kernel closes the process's connections, so every reachable peer
     /// notices.</summary>
-    public void ProcessEnded(NodeId id)
+    public void ProcessEnded(SimulatedMachine ended)
     {
         foreach (SimulatedMachine peer in world.Machines)
         {
-            if (peer.IsUp && peer.Id != id && !world.Network.IsCut(id, peer.Id) && !world.Network.IsCut(peer.Id, id))
+            if (peer.IsUp && peer.Id != ended.Id && !world.Network.IsCut(ended.LinkId, peer.LinkId) && !world.Network.IsCut(peer.LinkId, ended.LinkId))
             {
-                Report(peer, id);
+                Report(peer, ended.Id);
             }
         }
     }

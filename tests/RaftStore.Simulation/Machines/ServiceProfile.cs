@@ -1,3 +1,4 @@
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
 
@@ -23,7 +24,7 @@ public sealed record ServiceProfile(bool HasMachineFaults, bool HasAccounts, int
     {
         RandomStream random = new(seed, "services");
         bool hasFaults = random.OneIn(4);
-        return new FaultProfile
+        FaultProfile profile = new()
         {
             Services = new ServiceProfile(hasFaults, HasAccounts: !random.OneIn(4), HostileTenants: (int)random.Between(1, 2),
                 Logins: random.OneIn(4) ? 1_200 : 40, CompactEveryMs: random.OneIn(2) ? 0 : (int)random.Between(500, 4_000))
@@ -33,20 +34,20 @@ public sealed record ServiceProfile(bool HasMachineFaults, bool HasAccounts, int
             Machines = hasFaults ? drawn.Machines : 3,
             Network = hasFaults ? drawn.Network : NetworkFaults.None,
             LinkFaults = drawn.LinkFaults,
-            PartitionEveryMs = hasFaults ? drawn.PartitionEveryMs : 0,
-            CrashEveryMs = hasFaults ? drawn.CrashEveryMs : 0,
-            PauseEveryMs = hasFaults ? drawn.PauseEveryMs : 0,
-            DiskErrorEveryMs = hasFaults ? drawn.DiskErrorEveryMs : 0,
             MaxDriftPercent = hasFaults ? drawn.MaxDriftPercent : 0,
-            MembershipEveryMs = hasFaults ? drawn.MembershipEveryMs : 0,
-            WipeEveryMs = hasFaults ? drawn.WipeEveryMs : 0,
             DiskStallPerMille = random.OneIn(4) ? (int)random.Between(2, 10) : 0,
             ApplyUsPerStep = (int)random.Between(2, 20),
             SnapshotLogBytes = random.Between(256 << 10, 2 << 20),
             CatchUpBytes = 256 << 10,
             KeptLogBytes = hasFaults ? drawn.KeptLogBytes : 16 << 20,
-            FalsifiesHashes = false,
-            CorruptsState = false,
+            HasPriorities = hasFaults && drawn.HasPriorities,
         };
+        if (hasFaults)
+        {
+            profile = profile.WithFaultsOf(
+                drawn, Fault.Links, Fault.Crash, Fault.Pause, Fault.DiskError, Fault.Membership, Fault.DiskLoss, Fault.SlowLeader, Fault.ForgedMessage);
+        }
+
+        return profile.With(Fault.ClockSkew, Fault.ClockSkew.UsualMs);
     }
 }

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Identity;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
+using RaftStore.Cluster.Transport;
 using RaftStore.Node.Runtime;
 using RaftStore.Services.Accounts;
 using RaftStore.Services.Auth;
@@ -20,11 +21,11 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Machines;
 
 /// <summary>The product's services in one simulated process. Only the hash function for passwords is replaced.</summary>
-internal sealed class SimulatedHost : ReplicaHost, IDisposable
+internal sealed class SimulatedHost : MemberHost, IDisposable
 {
+    private readonly EventHeap _events;
     private readonly RandomStream _random;
     private readonly VirtualScheduler _scheduler;
-    private readonly PasswordHashing _passwords;
     private readonly CancellationTokenSource _ended = new();
     private StartedNode? _started;
 
@@ -36,10 +37,13 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
     private SimulatedHost(SimulatedWorld world, SimulatedMachine machine, ServerSettings settings, MachineClock clock)
         : base(settings, clock)
     {
-        (Machine, Settings, Ended) = (machine, settings, _ended.Token);
+        Machine = machine;
+        Settings = settings;
+        Ended = _ended.Token;
+        _events = world.Events;
         _random = new RandomStream(world.Seed, $"process {machine.Incarnation} of machine {machine.Number}");
         _scheduler = new VirtualScheduler(clock, _random);
-        _passwords = new PasswordHashing(NullLogger<PasswordHashing>.Instance, clock, new CheapHasher(machine));
+        Passwords = new PasswordHashing(NullLogger<PasswordHashing>.Instance, clock, new CheapHasher(machine));
 
         // Leave the clients only what a full store would, or even less, so that a few megabytes of traffic exhaust their memory.
         Budget.ReportStore(Budget.MaxStoreBytes, Kv.HardLimits.MaxValueBytes);
@@ -48,15 +52,16 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
         Budget.SharedPool.CapacityBytes = Budget.Responses.CapacityBytes / 2;
         Limits = new ClientLimits(settings, clock);
         Permissions = new Authorizer(this);
-        Authenticator = new Authenticator(this, Permissions, _passwords, settings);
+        Authenticator = new Authenticator(this, Permissions, Passwords, settings);
         Fairness = new FairQueuing(this, settings, NullLoggerFactory.Instance);
         NodeQuota quota = new(this, settings, NullLogger<NodeQuota>.Instance);
-        Store = new KvService(this, Permissions, quota, new TrafficSampler(clock), Fairness, settings);
+        Traffic = new TrafficSampler(clock);
+        Store = new KvService(this, Permissions, quota, Traffic, Fairness, settings);
         Watches = new WatchService(this, Store, Limits, Fairness, settings, NullLoggerFactory.Instance);
         History = new HistoryService(Store, Fairness, this, settings);
         Leases = new LeaseService(this, Store, Permissions);
         Locks = new LockService(this, Store, Leases, Permissions);
-        Accounts = new AuthService(this, Store, Permissions, _passwords, Authenticator, settings);
+        Accounts = new AuthService(this, Store, Permissions, Passwords, Authenticator, settings);
     }
 
     public SimulatedMachine Machine { get; }
@@ -66,6 +71,10 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
     public ClientLimits Limits { get; }
 
     public Authorizer Permissions { get; }
+
+    public PasswordHashing Passwords { get; }
+
+    public TrafficSampler Traffic { get; }
 
     public Authenticator Authenticator { get; }
 
@@ -116,8 +125,12 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
     /// <summary>Runs async code in this process, as soon as the process runs.</summary>
     public void Start(Func<Task> work) => _scheduler.Post(_ => _scheduler.Start(work), state: null);
 
+    // The caller may catch every exception, so this one has to leave through an event.
     public override void Fail(Exception exception) =>
-        Start(() => throw new SimulationFailureException($"{Id} stops after a fatal error: {exception.Message}", exception));
+        _events.After(0, () => throw new SimulationFailureException($"{Id} stops after a fatal error: {exception.Message}", exception));
+
+    /// <summary>Only <see cref="Deployment.NodeProcess"/> has a peer port.</summary>
+    public override Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) => Task.FromResult(new PeerProbeResult(null, "nobody responds"));
 
     public override void FillRandom(Span<byte> bytes)
     {
@@ -131,18 +144,22 @@ internal sealed class SimulatedHost : ReplicaHost, IDisposable
     {
         _ended.Cancel();
         _ended.Dispose();
-        _passwords.Dispose();
+        Passwords.Dispose();
         Limits.Dispose();
         Fairness.Dispose();
     }
 
     // The machines have little memory, and unequal amounts.
-    private static ServerSettings DrawSettings(SimulatedWorld world, SimulatedMachine machine) => new()
+    private static ServerSettings DrawSettings(SimulatedWorld world, SimulatedMachine machine)
     {
-        MaxMemoryBytes = new RandomStream(world.Seed, $"settings of {machine.Name}").Between(128, 160) << 20,
-        QuotaBytes = world.Profile.Services!.NodeQuotaBytes,
-        MaxRequestCost = ServiceProfile.MaxRequestCost,
-    };
+        ServerSettings settings = new()
+        {
+            MaxMemoryBytes = new RandomStream(world.Seed, $"settings of {machine.Name}").Between(128, 160) << 20,
+            QuotaBytes = world.Profile.Services!.NodeQuotaBytes,
+            MaxRequestCost = ServiceProfile.MaxRequestCost,
+        };
+        return world.Profile.Configure?.Invoke(settings) ?? settings;
+    }
 
     /// <summary>The real hash takes 0.1 s, so a process must not compute it twice for the same guess.</summary>
     private sealed class CheapHasher(SimulatedMachine machine) : IPasswordHasher<string>

@@ -1,4 +1,5 @@
 using RaftStore.Node.Runtime;
+using RaftStore.Simulation.Deployment;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
@@ -44,6 +45,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         Address = address ?? SimulatedWorld.AddressOf(number);
         Zone = world.ZoneOf(number);
         MemoryQuotaBytes = MemoryQuotas.Draw(world.Seed, number);
+        SnapshotLogBytes = world.Profile.SnapshotLogBytes;
         _random = new RandomStream(world.Seed, $"machine {number}");
         _loopTimes = new RandomStream(world.Seed, $"pump times {number}");
         _workers = new MachineWorkers(world, this);
@@ -68,6 +70,12 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     /// <summary>The machine's member id; none until the machine joins.</summary>
     public NodeId Id { get; private set; }
+
+    /// <summary>The program around the replica, if the machine finds its peers by address; otherwise null.</summary>
+    public DeployedNode? Deployed { get; set; }
+
+    /// <summary>The machine's key in the network. Where machines are cloned, a member id would not tell them apart.</summary>
+    public NodeId LinkId => Deployed is null ? Id : new NodeId((uint)Number);
 
     /// <summary>True once the machine's disk is lost. A machine that has lost its disk never returns under the same member id.</summary>
     public bool IsWiped { get; private set; }
@@ -110,6 +118,9 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>The <see cref="NodeOptions.MemoryQuotaBytes"/> for the next start.</summary>
     public long MemoryQuotaBytes { get; set; }
 
+    /// <summary>The <see cref="NodeOptions.SnapshotLogBytes"/> for the next start.</summary>
+    public long SnapshotLogBytes { get; set; }
+
     public bool IsUp => Replica is not null;
 
     /// <summary>The machine's snapshot directory; valid only while the machine is running.</summary>
@@ -119,6 +130,9 @@ internal sealed class SimulatedMachine : IPeerTransport
     public DataDirectory Directory => _directory!;
 
     public bool IsPaused { get; private set; }
+
+    /// <summary>The world's time at which the last pause ended, in milliseconds; -1 if there was none.</summary>
+    public long ResumedMs { get; private set; } = -1;
 
     /// <summary>A counter that increases whenever the process starts or ends. Events that an earlier process scheduled are skipped.</summary>
     public int Incarnation { get; private set; }
@@ -158,21 +172,36 @@ internal sealed class SimulatedMachine : IPeerTransport
         IsWiped = true;
     }
 
-    /// <summary>Starts the process, unless this machine must stay down.</summary>
+    /// <summary>Starts the process, unless it runs, or this machine must stay down.</summary>
     public void Start()
     {
-        if (!MayRun)
+        if (IsUp || !MayRun)
         {
             return;
         }
 
+        if (Deployed is null)
+        {
+            StartReplica();
+        }
+        else
+        {
+            Deployed.Launch();
+        }
+    }
+
+    public void StartAfter(long delayUs) => _world.Events.After(delayUs, Start);
+
+    /// <summary>Reads the disk, and starts the event loop. A fault of the disk may prevent that.</summary>
+    public void StartReplica()
+    {
         Incarnation++;
-        if (_world.TryBoot(this, Boot))
+        if (_world.Disks.Start(this, Boot))
         {
             _world.Trace.Print($"{Id} starts: term {Replica!.Status.Term}, log up to {Replica.Status.DurableIndex}, applied {Replica.Status.AppliedIndex}");
             _world.OnStarted(this);
             _world.Coverage.Hit("clock ran fast or slow", _clockPercent == 100 ? 0 : 1);
-            _world.Network.Restarted(Id);
+            _world.Network.Restarted(LinkId);
             ScheduleLoop(0);
             ScheduleTick(Incarnation);
         }
@@ -182,6 +211,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     public void PowerCut()
     {
         long lostBefore = Disk.SectorsLost;
+        Deployed?.EndProcess(isSilent: true);
         End();
         Disk.PowerCut();
         _world.Coverage.Hit("machine lost power");
@@ -193,7 +223,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     {
         End();
         Disk.ProcessKilled();
-        _world.Evidence.ProcessEnded(Id);
+        _world.Evidence.ProcessEnded(this);
         _world.Trace.Print($"{Id} stops: {why}");
     }
 
@@ -230,15 +260,45 @@ internal sealed class SimulatedMachine : IPeerTransport
         _world.Trace.Print($"{Id} is paused");
     }
 
+    /// <summary>Pauses the process for a while, if it runs.</summary>
+    public void PauseFor(long durationUs)
+    {
+        if (IsUp && !IsPaused)
+        {
+            Pause();
+            _world.Coverage.Hit(Replica!.Status.Role == RaftRole.Leader ? "leader paused" : "process paused");
+            _world.Later(durationUs, Resume);
+        }
+    }
+
     public void Resume()
     {
-        IsPaused = false;
-        _world.Trace.Print($"{Id} resumes");
-        if (IsUp)
+        if (!IsPaused)
         {
-            ScheduleLoop(0);
-            _workers.Schedule();
+            return;
         }
+
+        IsPaused = false;
+        ResumedMs = _world.Events.NowMs;
+        _world.Trace.Print($"{Id} resumes");
+        ScheduleLoop(0);
+        _workers.Schedule();
+    }
+
+    /// <summary>Ends the faults of the disk, and lets the process run.</summary>
+    public void Heal()
+    {
+        Resume();
+        Disk.CutPowerAfter(-1);
+        Disk.FailAfter(-1);
+        Disk.CapacityBytes = long.MaxValue;
+        if (IsUp && Disk.HasGivenUp)
+        {
+            // A paused process may not have noticed the failed file system yet. It would exit at its next write, and then stay down.
+            Kill("its file system has to be mounted again");
+        }
+
+        Start();
     }
 
     /// <summary>Called when a frame arrives. In production a refused frame would close the peer's connection; here the frame is just lost.</summary>
@@ -291,7 +351,7 @@ internal sealed class SimulatedMachine : IPeerTransport
             new() { SegmentBytes = scale * Wal.SegmentBytes, MaxRecycledSegments = Wal.MaxRecycledSegments, MaxRetainedBytes = _world.Profile.KeptLogBytes };
         RecoveredNode recovered = NodeRecovery.Recover(Disk, _directory, identity, wal, NowMs, () => ApplyDelay.NowUs);
         _wal = recovered.Log;
-        _world.OnRecovered(Id, recovered);
+        _world.Invariants.Recovered(Id, recovered);
         _workers.Log = recovered.Start.Log;
         NodeOptions options = new()
         {
@@ -305,24 +365,25 @@ internal sealed class SimulatedMachine : IPeerTransport
                 ReadReplicaTimeoutMs = 3_000,
                 ShortensFirstElection = true,
             },
-            SnapshotLogBytes = _world.Profile.SnapshotLogBytes,
+            SnapshotLogBytes = SnapshotLogBytes,
             Placement = new Placement(Zone, LeaderPriority ?? DrawPriority()),
             SnapshotChunkBytes = 4 << 10,
             LogReserveBytes = scale * (32 << 10),
             MemoryQuotaBytes = MemoryQuotaBytes,
         };
         Host = _world.Profile.Services is null ? null : new SimulatedHost(_world, this);
-        Replica = _world.CreateReplica(this, Host?.Adapt(options) ?? options, recovered.Start);
+        options = Host?.Adapt(options) ?? options;
+        Replica = Deployed?.Process!.CreateReplica(options, recovered.Start) ?? new Replica(options, recovered.Start, this);
         Host?.OnStarted(identity, Replica);
         Admission = _world.Profile.MinSeats > 0 ? new SimulatedAdmission(_world, this) : null;
     }
 
-    // In a third of the runs, each machine gets a random leader priority of -1, 0 or 1. A machine keeps its priority across restarts.
-    private int DrawPriority() => _world.Profile.HasMachineFaults && new RandomStream(_world.Seed, "priorities").OneIn(3)
-        ? new RandomStream(_world.Seed, $"priority of {Name}").Below(3) - 1 : 0;
+    // A machine keeps its priority across restarts.
+    private int DrawPriority() => _world.Profile.HasPriorities ? new RandomStream(_world.Seed, $"priority of {Name}").Below(3) - 1 : 0;
 
     private void End()
     {
+        Deployed?.EndProcess(isSilent: false);
         Incarnation++;
         Replica = null;
         Admission?.Dispose();
@@ -343,11 +404,12 @@ internal sealed class SimulatedMachine : IPeerTransport
     private void RunLoop()
     {
         _isLoopScheduled = false;
-        if (!_world.TryRunLoop(this))
+        if (!_world.Disks.RunLoop(this))
         {
             return;
         }
 
+        _world.OnIteration(this);
         _wakeMs = Replica!.PlanSleep();
         if (Replica.Status.IsRemoved)
         {

@@ -1,21 +1,32 @@
-using RaftStore.Node.Runtime;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Simulation.Applications;
+using RaftStore.Simulation.Archiving;
+using RaftStore.Simulation.Bootstrap;
+using RaftStore.Simulation.Clients;
+using RaftStore.Simulation.Deployment;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Membership;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The machines of a run, their network, and virtual time. A run overrides the abstract methods to add faults, clients and invariants.</summary>
-internal abstract class SimulatedWorld
+/// <summary>The machines of a run, their network, their faults, and the loop that advances virtual time. A scenario adds clients and invariants through the
+/// events.</summary>
+internal sealed class SimulatedWorld
 {
     /// <summary>No member has an id at or above this value.</summary>
     public const uint FirstForeignId = 1_000_000;
+
+    private const long MaxSettlingMs = 60_000;
 
     private readonly List<SimulatedMachine> _machines = [];
     private readonly Dictionary<NodeId, SimulatedMachine> _byId = [];
     private Configuration? _initialMembers;
 
-    protected SimulatedWorld(ulong seed, FaultProfile profile, Action<string>? listener)
+    public SimulatedWorld(ulong seed, FaultProfile profile, Action<string>? listener = null)
     {
         Seed = seed;
         Profile = profile;
@@ -23,7 +34,25 @@ internal abstract class SimulatedWorld
         Trace = new Trace(Events, listener);
         Network = new SimulatedNetwork(Events, new RandomStream(seed, "network"), Deliver) { Faults = profile.Network };
         Evidence = new PeerFailureReporter(this);
+        Invariants = new ClusterInvariants(this);
+        Membership = new MembershipWorkload(this, Invariants);
+        Disks = new DiskFault(this, Membership, Invariants);
     }
+
+    /// <summary>Raised when a process has started.</summary>
+    public event Action<SimulatedMachine>? Started;
+
+    /// <summary>Raised after an iteration of a machine's event loop, before its commits reach the model.</summary>
+    public event Action<SimulatedMachine>? BeforeChecks;
+
+    /// <summary>Raised after an iteration of a machine's event loop has passed the cluster's invariants.</summary>
+    public event Action<SimulatedMachine>? AfterChecks;
+
+    /// <summary>Raised when a process has ended.</summary>
+    public event Action<SimulatedMachine>? Ended;
+
+    /// <summary>Raised when a frame has reached a running machine (receiver, sender, channel, frame).</summary>
+    public event Action<SimulatedMachine, NodeId, PeerChannel, byte[]>? Arrived;
 
     public ulong Seed { get; }
 
@@ -58,8 +87,43 @@ internal abstract class SimulatedWorld
     /// <summary>The true time of day.</summary>
     public DateTimeOffset TimeOfDay => DateTimeOffset.UnixEpoch.AddYears(50).AddMilliseconds(Events.NowMs);
 
-    /// <summary>True in the second phase: no new faults.</summary>
-    public bool IsHealed { get; protected set; }
+    /// <summary>The invariants of Raft and of the store. They apply to every cluster that <see cref="FormCluster"/> has formed.</summary>
+    public ClusterInvariants Invariants { get; }
+
+    public MembershipWorkload Membership { get; }
+
+    public DiskFault Disks { get; }
+
+    /// <summary>How the clients' requests ended.</summary>
+    public WorkloadCounts Counts { get; } = new();
+
+    /// <summary>Every error that a machine's time of day has had so far, in milliseconds. The first is 0.</summary>
+    public List<long> ClockErrorsMs { get; } = [0];
+
+    /// <summary>May replace a frame that has reached a machine.</summary>
+    public Func<SimulatedMachine, NodeId, PeerChannel, byte[], byte[]>? Tamper { get; set; }
+
+    /// <summary>Null unless the cluster is formed by discovery.</summary>
+    public SimulatedBootstrap? Bootstrap { get; private set; }
+
+    /// <summary>Null without <see cref="WorldParts.ModelClients"/>.</summary>
+    public Workload? Workload { get; set; }
+
+    /// <summary>Null without <see cref="WorldParts.Bucket"/>.</summary>
+    public SimulatedBucket? Bucket { get; set; }
+
+    /// <summary>Null without <see cref="WorldParts.Addresses"/>.</summary>
+    public DeployedCluster? Deployment { get; set; }
+
+    /// <summary>Empty without <see cref="WorldParts.Applications"/>.</summary>
+    public List<ClientMachine> Applications { get; } = [];
+
+    /// <summary>True while no new faults begin.</summary>
+    public bool IsHealed { get; set; }
+
+    /// <summary>The established leader of the highest term; null if there is none.</summary>
+    public SimulatedMachine? Leader =>
+        _machines.Where(machine => machine.Replica?.Core.IsEstablishedLeader == true).MaxBy(machine => machine.Replica!.Core.Term);
 
     public static string NameOf(int number) => string.Create(CultureInfo.InvariantCulture, $"n{number}");
 
@@ -76,6 +140,21 @@ internal abstract class SimulatedWorld
     {
         List<SimulatedMachine> up = [.. _machines.Where(machine => machine.IsUp)];
         return up.Count == 0 ? null : up[random.Below(up.Count)];
+    }
+
+    /// <summary>A machine that may run, whether it does or not.</summary>
+    public SimulatedMachine DrawPresent(RandomStream random)
+    {
+        IReadOnlyList<SimulatedMachine> present = Present;
+        return present[random.Below(present.Count)];
+    }
+
+    /// <summary>Cuts some machines off from all others for a while.</summary>
+    public void CutOff(IReadOnlyList<SimulatedMachine> inside, long durationUs)
+    {
+        Partition partition = Partition.Between([.. inside.Select(machine => machine.LinkId)], [.. _machines.Except(inside).Select(machine => machine.LinkId)]);
+        Network.Raise(partition);
+        Events.After(durationUs, () => Network.Clear(partition));
     }
 
     /// <summary>Adds a machine with an empty disk, which belongs to no cluster yet.</summary>
@@ -100,7 +179,7 @@ internal abstract class SimulatedWorld
     {
         InitialMembers = initialMembers;
         Cluster = cluster;
-        OnBootstrapped();
+        Invariants.Bootstrapped();
     }
 
     /// <summary>Starts a machine as a member, with the identity that is already on its disk.</summary>
@@ -118,37 +197,152 @@ internal abstract class SimulatedWorld
         Register(id, machine);
     }
 
-    /// <summary>Creates the replica of a starting process. By default, it reaches every other machine by its id.</summary>
-    public virtual Replica CreateReplica(SimulatedMachine machine, NodeOptions options, NodeInitialState start) => new(options, start, machine);
-
-    /// <summary>Starts a machine with an empty disk and <c>--join</c>.</summary>
-    public abstract void StartJoining(SimulatedMachine machine);
-
-    /// <summary>Starts a process while disk faults are injected. Returns false if a fault prevented the start.</summary>
-    public abstract bool TryBoot(SimulatedMachine machine, Action boot);
-
-    /// <summary>Runs a step of a process while disk faults are injected. Returns false if a fault ended the process.</summary>
-    public abstract bool TryRun(SimulatedMachine machine, Action work);
-
-    /// <summary>Runs one iteration of a machine's event loop; returns false if the process ended.</summary>
-    public abstract bool TryRunLoop(SimulatedMachine machine);
-
-    /// <summary>Called when a starting node has read its disk.</summary>
-    public abstract void OnRecovered(NodeId id, RecoveredNode recovered);
-
-    /// <summary>Called when a process has started.</summary>
-    public abstract void OnStarted(SimulatedMachine machine);
-
-    /// <summary>Called when a process has ended.</summary>
-    public abstract void OnEnded(SimulatedMachine machine);
-
-    /// <summary>Hands a frame from the network to a machine.</summary>
-    protected abstract void Deliver(NodeId from, NodeId to, PeerChannel channel, byte[] frame);
-
-    /// <summary>Called when the cluster has bootstrapped.</summary>
-    protected virtual void OnBootstrapped()
+    /// <summary>The run loop: runs events until the condition holds.</summary>
+    public void RunUntil(Func<bool> isOver)
     {
-        // Only some runs have invariants that depend on the initial members.
+        while (!isOver())
+        {
+            SimAssert.That(Events.Step(), "no event is left: the cluster is stuck");
+            foreach (ClientMachine application in Applications)
+            {
+                application.ThrowIfEscaped();
+            }
+        }
+    }
+
+    /// <summary>Runs events until the condition holds, for at most the given milliseconds.</summary>
+    public bool Within(long ms, Func<bool> condition)
+    {
+        long endMs = Events.NowMs + ms;
+        RunUntil(() => Events.NowMs >= endMs || condition());
+        return condition();
+    }
+
+    public void RunFor(long ms) => Within(ms, () => false);
+
+    /// <summary>Schedules an action, which is skipped if the world is healed by then.</summary>
+    public void Later(long delayUs, Action action) => Events.After(delayUs, () =>
+    {
+        if (!IsHealed)
+        {
+            action();
+        }
+    });
+
+    /// <summary>Repeats an action at random times, until the world is healed.</summary>
+    /// <param name="name">Names the stream of random times.</param>
+    /// <param name="meanMs">The mean interval; 0 for never.</param>
+    public void Every(string name, int meanMs, Action action)
+    {
+        RandomStream random = new(Seed, $"times of {name}");
+        if (meanMs > 0)
+        {
+            ScheduleNext();
+        }
+
+        void ScheduleNext() => Later(random.Between(1, 2000L * meanMs), () =>
+        {
+            action();
+            ScheduleNext();
+        });
+    }
+
+    /// <summary>Starts the initial members, from a static list or by discovery.</summary>
+    public void FormCluster()
+    {
+        Network.Sent = Invariants.FrameSent;
+        if (Profile.Discovery is { } hindrances)
+        {
+            Bootstrap = new SimulatedBootstrap(this, Membership, hindrances);
+            Bootstrap.Run();
+            return;
+        }
+
+        Found(InitialCluster.Create(Enumerable.Range(1, Profile.Machines).Select(i => (NameOf(i), AddressOf(i)))), new ClusterId(Seed | 1));
+        foreach (Member member in InitialMembers.Voters)
+        {
+            Admit(AddMachine(member.Name), new NodeIdentity(Cluster, member.Id, member.Name, BootstrapPhase.Formed, InitialMembers));
+        }
+    }
+
+    /// <summary>Lets the profile's faults strike.</summary>
+    public void StartFaults()
+    {
+        IsHealed = false;
+        foreach (Fault fault in Fault.All.Where(Profile.Has))
+        {
+            fault.Start(this, Profile.MeanMs(fault));
+        }
+    }
+
+    /// <summary>Ends the faults of the network, the disks and the processes.</summary>
+    public void Heal()
+    {
+        IsHealed = true;
+        Trace.Print("everything is healed");
+        Network.Heal();
+        Network.Faults = NetworkFaults.None with { IsOrdered = Profile.Network.IsOrdered };
+        Bootstrap?.Heal();
+        foreach (SimulatedMachine machine in Present)
+        {
+            machine.Heal();
+        }
+    }
+
+    /// <summary>Runs until all machines have the same state and nothing is pending. That must take less than a minute.</summary>
+    /// <param name="findPending">Says what is still pending; empty if nothing is. By default, this is <see cref="Convergence.FindPending"/>.</param>
+    public void Settle(Func<string>? findPending = null)
+    {
+        findPending ??= () => Convergence.FindPending(this);
+        SimAssert.That(Within(MaxSettlingMs, () => findPending().Length == 0),
+            $"the cluster has not settled within a minute without faults: {findPending()}; {string.Join("; ", _machines.Select(Convergence.Describe))}");
+    }
+
+    public void OnStarted(SimulatedMachine machine)
+    {
+        if (Deployment is null)
+        {
+            Invariants.Started(machine);
+        }
+
+        Started?.Invoke(machine);
+    }
+
+    public void OnIteration(SimulatedMachine machine)
+    {
+        BeforeChecks?.Invoke(machine);
+        if (Deployment is null)
+        {
+            Invariants.Corruption.AfterIteration(machine);
+            Invariants.AfterIteration(machine);
+        }
+
+        AfterChecks?.Invoke(machine);
+        Membership.AfterIteration(machine);
+    }
+
+    public void OnEnded(SimulatedMachine machine)
+    {
+        Ended?.Invoke(machine);
+        Membership.MachineEnded(machine);
+    }
+
+    private void Deliver(NodeId from, NodeId to, PeerChannel channel, byte[] frame)
+    {
+        if (Deployment is not null)
+        {
+            Deployment.Deliver(from, to, channel, frame);
+        }
+        else if (Machine(to) is { Replica: { } replica } machine)
+        {
+            Arrived?.Invoke(machine, from, channel, frame);
+            frame = Tamper?.Invoke(machine, from, channel, frame) ?? frame;
+            machine.Receive(from, channel, frame);
+            if (replica.Status.AppliedConfiguration.WasRemoved(from))
+            {
+                Invariants.HeardRemoved(to, from, channel, frame);
+            }
+        }
     }
 
     private void Register(NodeId id, SimulatedMachine machine) => SimAssert.That(_byId.TryAdd(id, machine), $"two machines were given the id {id}");

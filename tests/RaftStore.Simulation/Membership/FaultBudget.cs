@@ -1,3 +1,4 @@
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
@@ -51,7 +52,8 @@ internal sealed class FaultBudget
         List<SimulatedMachine> broken = [];
         SimulatedMachine[]? zone = _world.Present.Where(machine => machine.Zone.Length > 0).GroupBy(machine => machine.Zone).Select(same => same.ToArray())
             .Where(CanLose).MaxBy(machines => machines.Length);
-        if ((_random.OneIn(2) && zone is null) || _membership.IsChangingVoters || _world.Profile.FalsifiesHashes || _world.Profile.CorruptsState)
+        bool mayQuarantine = _world.Profile.Has(Fault.FalseHashes) || _world.Profile.Has(Fault.CorruptState);
+        if ((_random.OneIn(2) && zone is null) || _membership.IsChangingVoters || mayQuarantine)
         {
             // Let every machine recover. A pending membership change may need every machine to be running. A quarantined machine cannot take over from a broken
             // leader.

@@ -1,4 +1,5 @@
 using RaftStore.Node.Bootstrap;
+using RaftStore.Simulation.Bootstrap;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
@@ -54,17 +55,21 @@ internal sealed class MembershipWorkload
     /// <summary>True if nothing is pending.</summary>
     public bool IsFinished => _operations.Count == 0 && _joiners.Keys.All(machine => !machine.Id.IsNone);
 
-    public void Start()
+    /// <summary>Lets operators change the members until the world is healed.</summary>
+    public void StartOperators()
     {
-        if (_world.Profile.MembershipEveryMs > 0)
+        _operators.ForEach(one => one.Begin());
+        _world.AfterChecks += machine =>
         {
-            _operators.ForEach(one => one.Begin());
-            ScheduleWipe();
-            RandomStream replicas = new(_world.Seed, "read replicas");
-            for (long count = replicas.OneIn(3) ? replicas.Between(1, MaxReadReplicas) : 0; count > 0; count--)
+            if (!_world.IsHealed)
             {
-                ScheduleReadReplica(replicas);
+                _racing.AfterIteration(machine);
             }
+        };
+        RandomStream replicas = new(_world.Seed, "read replicas");
+        for (long count = replicas.OneIn(3) ? replicas.Between(1, MaxReadReplicas) : 0; count > 0; count--)
+        {
+            ScheduleReadReplica(replicas);
         }
     }
 
@@ -78,7 +83,7 @@ internal sealed class MembershipWorkload
     public void Join(SimulatedMachine machine, bool autoPromote, NodeId replaces)
     {
         _joiners.Add(machine, new SimulatedJoinEndpoint(_world, this, _invariants, autoPromote, replaces));
-        _world.StartJoining(machine);
+        new BootstrapHost(_world, this, machine, discovery: null).Start();
     }
 
     /// <summary>Makes a machine with an empty disk join with <c>--read-replica</c>.</summary>
@@ -113,11 +118,6 @@ internal sealed class MembershipWorkload
                 Over(operation);
             }
         }
-
-        if (machine.IsUp && _world.Profile.MembershipEveryMs > 0 && !_world.IsHealed)
-        {
-            _racing.AfterIteration(machine);
-        }
     }
 
     public void MachineEnded(SimulatedMachine machine)
@@ -139,13 +139,8 @@ internal sealed class MembershipWorkload
     }
 
     // Adds a read replica at a moment when some machine runs.
-    private void ScheduleReadReplica(RandomStream random) => _world.Events.After(random.Between(1, 2_000_000), () =>
+    private void ScheduleReadReplica(RandomStream random) => _world.Later(random.Between(1, 2_000_000), () =>
     {
-        if (_world.IsHealed)
-        {
-            return;
-        }
-
         if (_world.DrawRunning(random) is not null)
         {
             JoinAsReadReplica(_world.AddMachine());
@@ -156,25 +151,10 @@ internal sealed class MembershipWorkload
         }
     });
 
-    private void ScheduleWipe()
+    /// <summary>Destroys a disk, if the cluster can lose it.</summary>
+    public void Wipe()
     {
-        if (_world.Profile.WipeEveryMs > 0)
-        {
-            _world.Events.After(_random.Between(1, 2000L * _world.Profile.WipeEveryMs), () =>
-            {
-                if (!_world.IsHealed)
-                {
-                    Wipe();
-                    ScheduleWipe();
-                }
-            });
-        }
-    }
-
-    private void Wipe()
-    {
-        IReadOnlyList<SimulatedMachine> present = _world.Present;
-        SimulatedMachine victim = present[_random.Below(present.Count)];
+        SimulatedMachine victim = _world.DrawPresent(_random);
         if (IsChangingVoters || !Budget.CanLose([victim]))
         {
             return;

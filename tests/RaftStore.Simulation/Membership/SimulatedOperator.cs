@@ -1,3 +1,4 @@
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Invariants;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Time;
@@ -26,13 +27,8 @@ internal sealed class SimulatedOperator
     }
 
     /// <summary>Schedules the operator's next admin operation after a random delay.</summary>
-    public void Begin() => _world.Events.After(_random.Between(1, 2000L * _world.Profile.MembershipEveryMs), () =>
+    public void Begin() => _world.Later(_random.Between(1, 2000L * _world.Profile.MeanMs(Fault.Membership)), () =>
     {
-        if (_world.IsHealed)
-        {
-            return;
-        }
-
         if (_world.DrawRunning(_random) is not { } asked || !TryDoSomething(asked, asked.Replica!.Status.AppliedConfiguration))
         {
             Begin();

@@ -8,7 +8,7 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Tenants;
 
 /// <summary>What the clients of a run with services share. A client is an async method that runs outside the machines, on a perfect clock.</summary>
-internal sealed class ClientContext(SimulatedWorld world, ReferenceStore reference, WorkloadCounts counts)
+internal sealed class ClientContext(SimulatedWorld world)
 {
     /// <summary>How long a well-behaved client may wait for a response in a calm run, in milliseconds.</summary>
     public const int MaxLatencyMs = 1_000;
@@ -20,9 +20,9 @@ internal sealed class ClientContext(SimulatedWorld world, ReferenceStore referen
 
     public ServiceProfile Profile => world.Profile.Services!;
 
-    public ReferenceStore Reference => reference;
+    public ReferenceStore Reference => world.Invariants.Model.Reference!;
 
-    public WorkloadCounts Counts => counts;
+    public WorkloadCounts Counts => world.Counts;
 
     public TimeProvider Time => _scheduler.Time;
 
@@ -30,9 +30,6 @@ internal sealed class ClientContext(SimulatedWorld world, ReferenceStore referen
 
     /// <summary>True while other clients are the only thing that can hinder a client.</summary>
     public bool IsCalm => !Profile.HasMachineFaults && world.Profile.DiskStallPerMille == 0 && !world.IsHealed;
-
-    /// <summary>Every error that a machine's time of day has had so far, in milliseconds. The first is 0.</summary>
-    public List<long> ClockErrorsMs { get; } = [0];
 
     /// <summary>True once the clients should finish their work.</summary>
     public bool IsEnding => world.IsHealed;

@@ -25,7 +25,7 @@ internal sealed class HistoryClient(ClientContext context, ServiceClient client)
     private readonly List<Change> _changes = [];
     private long _knownRevision = 1;
 
-    private bool AreClocksRight => context.ClockErrorsMs.TrueForAll(errorMs => errorMs == 0);
+    private bool AreClocksRight => context.World.ClockErrorsMs.TrueForAll(errorMs => errorMs == 0);
 
     public async Task RunAsync()
     {
@@ -59,7 +59,7 @@ internal sealed class HistoryClient(ClientContext context, ServiceClient client)
         if (await SendAsync("a log", () => client.ListChangesAsync(Prefix, Moment.FromRevision(revision - 1), PageLimit)) is { } log)
         {
             RevisionChanges logged = log.Revisions[^1];
-            bool isFromAClock = context.ClockErrorsMs.Exists(errorMs =>
+            bool isFromAClock = context.World.ClockErrorsMs.Exists(errorMs =>
                 logged.Time >= sent.AddMilliseconds(errorMs - ToleranceMs) && logged.Time <= received.AddMilliseconds(errorMs + ToleranceMs));
             SimAssert.That(isFromAClock, $"revision {revision} has the time {logged.Time:O}, which no clock showed between {sent:O} and {received:O}");
             SimAssert.That((logged.Revision, logged.Author) == (revision, context.Profile.HasAccounts ? client.User : "anonymous"),

@@ -1,8 +1,6 @@
 using RaftStore.Simulation.Clients;
 using RaftStore.Simulation.Machines;
-using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Network;
-using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Tenants;
@@ -15,8 +13,6 @@ internal sealed class ServiceWorkload
     private const int QuotaBytes = 8 << 20;
     private const int CheckEveryMs = 50;
     private const long MaxSetUpMs = 300_000;
-    private const long MaxClockOffsetMs = 30 * 60_000;
-    private const long MaxRightClocksMs = 30_000;
 
     private readonly ClientContext _context;
     private readonly ClientHistory _history;
@@ -26,9 +22,9 @@ internal sealed class ServiceWorkload
     private readonly HostileTenant[] _tenants;
 
     /// <param name="workload">Has no clients of its own in this run. It records the requests, and checks their history.</param>
-    public ServiceWorkload(SimulatedWorld world, ReferenceStore reference, Workload workload)
+    public ServiceWorkload(SimulatedWorld world, Workload workload)
     {
-        _context = new ClientContext(world, reference, workload.Counts);
+        _context = new ClientContext(world);
         _history = workload.Operations;
         _administrator = new Administrator(_context);
         _modest = new ServiceClient(_context, Modest, address: 3);
@@ -44,13 +40,12 @@ internal sealed class ServiceWorkload
     private IEnumerable<SimulatedHost> Hosts => World.Machines.Select(machine => machine.Host).OfType<SimulatedHost>();
 
     /// <summary>Sets up the accounts on a network without faults, and starts the clients.</summary>
-    /// <param name="runUntil">Runs the world until the condition holds.</param>
-    public void Start(Action<Func<bool>> runUntil)
+    public void Start()
     {
         LockMeter.Restart();
         World.Network.Faults = NetworkFaults.None;
         _context.Start(SetUpAsync);
-        runUntil(() => _context.IsIdle || _context.NowMs > MaxSetUpMs);
+        World.RunUntil(() => _context.IsIdle || _context.NowMs > MaxSetUpMs);
         SimAssert.That(_context.IsIdle, "the administrator cannot set up the accounts");
         World.Network.Faults = World.Profile.Network;
         World.Trace.Print("the accounts are set up, and the clients start");
@@ -109,13 +104,9 @@ internal sealed class ServiceWorkload
         await _context.DelayAsync(ClientContext.MaxLatencyMs);
     }
 
-    /// <summary>Checks the processes regularly, and sets their clocks wrong now and then.</summary>
+    /// <summary>Checks the processes regularly.</summary>
     private async Task MonitorAsync()
     {
-        RandomStream random = _context.RandomFor("times of day");
-
-        // Times can only be checked closely until a clock is wrong.
-        long firstStepMs = random.OneIn(3) ? 0 : _context.NowMs + random.Between(0, MaxRightClocksMs);
         long term = Hosts.Max(host => host.StartedReplica.Status.Term);
         for (; !_context.IsEnding; await _context.DelayAsync(CheckEveryMs))
         {
@@ -124,12 +115,6 @@ internal sealed class ServiceWorkload
             {
                 HostInvariants.Check(host);
                 SimAssert.That(!_context.IsCalm || host.StartedReplica.Status.Term == term, $"the clients alone have caused an election on {host.Id}");
-                if (_context.NowMs >= firstStepMs && random.OneIn(100))
-                {
-                    host.Machine.TimeOfDayOffsetMs = random.OneIn(3) ? 0 : random.Between(-MaxClockOffsetMs, MaxClockOffsetMs);
-                    _context.ClockErrorsMs.Add(host.Machine.TimeOfDayOffsetMs);
-                    World.Coverage.Hit("time of day stepped");
-                }
             }
         }
     }

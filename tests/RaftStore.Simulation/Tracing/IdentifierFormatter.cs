@@ -10,7 +10,7 @@ internal static class IdentifierFormatter
     /// <summary><c>NotCaughtUp</c> becomes "not caught up".</summary>
     public static string Of(Enum value) => Split(value.ToString());
 
-    /// <summary>A setting with its unit after the number: <c>CrashEveryMs</c> with 300 becomes "crash every 300 ms".</summary>
+    /// <summary>A setting with its unit after the number: <c>CompactEveryMs</c> with 300 becomes "compact every 300 ms".</summary>
     public static string Of(string setting, long value)
     {
         string name = $" {Split(setting)} ";

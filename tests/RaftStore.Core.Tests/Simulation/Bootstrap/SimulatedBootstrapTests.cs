@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
+using RaftStore.Simulation.Scenarios;
 
 namespace RaftStore.Simulation.Tests.Bootstrap;
 
@@ -55,11 +57,13 @@ public sealed class SimulatedBootstrapTests
         List<string> trace = [];
         FaultProfile profile = FaultProfile.Draw(1) with { Machines = 3, Network = NetworkFaults.None, Discovery = new DiscoveryFaults { FaultyMs = 5_000 } };
 
-        Assert.Null(Simulator.Run(1, profile, faultyMs: 0, trace.Add).Failure);
+        Assert.Null(Simulator.Run(1, profile, RunWithoutFaults, trace.Add).Failure);
 
         string bootstrapped = Assert.Single(trace, line => line.Contains(" is bootstrapped by n1, n2, n3, out of 3 ", StringComparison.Ordinal));
         Assert.InRange(double.Parse(bootstrapped.AsSpan(0, 10), CultureInfo.InvariantCulture), 0, 5_000);
     }
+
+    private static void RunWithoutFaults(SimulatedWorld world) => new ClusterScenario(world).Run(faultyMs: 0);
 
     private static SortedDictionary<string, long> RunAll(DiscoveryFaults faults)
     {
@@ -67,16 +71,8 @@ public sealed class SimulatedBootstrapTests
         ParallelOptions perCore = new() { MaxDegreeOfParallelism = Environment.ProcessorCount };
         Parallel.For(1L, (long)Seeds + 1, perCore, seed =>
         {
-            FaultProfile drawn = FaultProfile.Draw((ulong)seed);
-            FaultProfile profile = drawn with
-            {
-                Machines = 2 + (int)(seed % 3),
-                MembershipEveryMs = 1_000,
-                FalsifiesHashes = false,
-                CorruptsState = false,
-                Discovery = faults
-            };
-            results.Add(Simulator.Run((ulong)seed, profile, faultyMs: 0));
+            FaultProfile drawn = FaultProfile.Draw((ulong)seed).Add(Fault.Membership);
+            results.Add(Simulator.Run((ulong)seed, drawn with { Machines = 2 + (int)(seed % 3), Discovery = faults }, RunWithoutFaults));
         });
 
         Assert.Equal([], results.Where(result => result.Failure is not null).OrderBy(result => result.Seed).Select(result => result.Failure));

@@ -3,8 +3,9 @@ using System.Globalization;
 using RaftStore.Kv;
 using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Mirroring;
-using RaftStore.Simulation;
+using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Scenarios;
 using RaftStore.Simulation.Time;
 using static RaftStore.Kvctl.Tests.Fakes.RecordedStore;
 
@@ -37,14 +38,14 @@ public sealed class MirrorSimulationTests
         private const string CopyRoot = "~";
         private const string CheckpointKey = "__mirror/";
 
-        private readonly SimulationRun _source = StartCluster(2 * seed);
-        private readonly SimulationRun _destination = StartCluster((2 * seed) + 1);
+        private readonly ClusterScenario _source = StartCluster(2 * seed);
+        private readonly ClusterScenario _destination = StartCluster((2 * seed) + 1);
         private readonly RandomStream _random = new(seed, "mirrors");
         private long _nowMs;
 
-        private MirrorSource Source => field ??= new(new SimulatedEtcdClient(_source, [], () => Advance(1)), []);
+        private MirrorSource Source => field ??= new(new SimulatedEtcdClient(_source.World, [], () => Advance(1)), []);
 
-        private MirrorDestination Destination => field ??= new(new SimulatedEtcdClient(_destination, Bytes(CopyRoot), () => Advance(1)), []);
+        private MirrorDestination Destination => field ??= new(new SimulatedEtcdClient(_destination.World, Bytes(CopyRoot), () => Advance(1)), []);
 
         public override DateTimeOffset GetUtcNow() => DateTimeOffset.FromUnixTimeMilliseconds(_nowMs);
 
@@ -52,7 +53,7 @@ public sealed class MirrorSimulationTests
         public async Task<IEnumerable<string>> RunAsync()
         {
             List<PrefixMirror> mirrors = [];
-            while (_nowMs < Simulator.DefaultFaultyMs)
+            while (_nowMs < ClusterScenario.FaultyMs)
             {
                 await StepAsync(mirrors, restarts: _random.OneIn(50));
             }
@@ -62,24 +63,24 @@ public sealed class MirrorSimulationTests
             long revision = _source.CommittedKeys.Revision;
             while (!mirrors.Exists(mirror => mirror.Status.State == MirrorState.Following && mirror.Status.Revision >= revision))
             {
-                Assert.True(_nowMs < Simulator.DefaultFaultyMs + 60_000, "the mirror has not caught up a minute after the faults ended");
+                Assert.True(_nowMs < ClusterScenario.FaultyMs + 60_000, "the mirror has not caught up a minute after the faults ended");
                 await StepAsync(mirrors, restarts: false);
             }
 
             Assert.InRange(CheckEveryRevision(), revision, long.MaxValue);
-            return _source.Coverage.Hits.Concat(_destination.Coverage.Hits).Where(point => point.Value > 0).Select(point => point.Key);
+            return _source.World.Coverage.Hits.Concat(_destination.World.Coverage.Hits).Where(point => point.Value > 0).Select(point => point.Key);
         }
 
         /// <summary>Starts a cluster without memory corruption, because a mirror cannot tell that a node returns a corrupted value.</summary>
-        private static SimulationRun StartCluster(ulong seed)
+        private static ClusterScenario StartCluster(ulong seed)
         {
-            SimulationRun run = new(seed, FaultProfile.Draw(seed) with { CorruptsState = false }, listener: null);
-            run.Start();
-            return run;
+            ClusterScenario cluster = new(new SimulatedWorld(seed, FaultProfile.Draw(seed).Without(Fault.CorruptState)));
+            cluster.Start();
+            return cluster;
         }
 
         /// <summary>The keys under a prefix at each revision, from revision 0, according to the cluster's committed log.</summary>
-        private static IEnumerable<ImmutableSortedDictionary<string, (string Value, bool HasLease)>> StatesOf(SimulationRun cluster, string root)
+        private static IEnumerable<ImmutableSortedDictionary<string, (string Value, bool HasLease)>> StatesOf(ClusterScenario cluster, string root)
         {
             var state = ImmutableSortedDictionary.Create<string, (string, bool)>(StringComparer.Ordinal);
             for (long revision = 0; revision <= cluster.CommittedKeys.Revision; revision++)
@@ -100,11 +101,11 @@ public sealed class MirrorSimulationTests
         private void Advance(long ms)
         {
             _nowMs += ms;
-            foreach (SimulationRun cluster in new[] { _source, _destination })
+            foreach (ClusterScenario cluster in new[] { _source, _destination })
             {
                 // Without an event at the end, an idle cluster's clock would jump further.
-                cluster.Events.After(ms * 1000, () => { });
-                cluster.RunFor(ms);
+                cluster.World.Events.After(ms * 1000, () => { });
+                cluster.World.RunFor(ms);
             }
         }
 
@@ -129,7 +130,7 @@ public sealed class MirrorSimulationTests
             }
             catch (MirrorException) when (mirror.IsFenced)
             {
-                _destination.Coverage.Hit("zombie fenced");
+                _destination.World.Coverage.Hit("zombie fenced");
                 mirrors.Remove(mirror);
             }
         }
@@ -145,7 +146,7 @@ public sealed class MirrorSimulationTests
                 Assert.True(checkpoint.Revision >= mirrored, "the checkpoint went back");
                 mirrored = checkpoint.Revision;
                 Assert.Equal(sourceStates[(int)mirrored].Where(item => IsCopied(item.Key)), copy.Where(item => IsCopied(item.Key)));
-                _destination.Coverage.Hit("leased key mirrored", copy.Values.Count(item => item.HasLease));
+                _destination.World.Coverage.Hit("leased key mirrored", copy.Values.Count(item => item.HasLease));
 
                 bool IsCopied(string key) => key != CheckpointKey && (checkpoint.Cursor is not { } cursor || string.CompareOrdinal(key, Text(cursor)) < 0);
             }

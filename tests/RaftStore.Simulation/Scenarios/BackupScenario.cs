@@ -1,21 +1,18 @@
 using RaftStore.Backup;
 using RaftStore.Cluster.Settings;
 using RaftStore.Kv.Commands;
-using RaftStore.Node.Bootstrap;
-using RaftStore.Node.Runtime;
-using RaftStore.Simulation.Disk;
+using RaftStore.Simulation.Archiving;
 using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Model;
-using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 
-namespace RaftStore.Simulation.Archiving;
+namespace RaftStore.Simulation.Scenarios;
 
 /// <summary>A cluster that backs up to a faulty bucket, while machines crash and clocks step. Restores are compared with a model all the time. After the
 /// faults, the cluster must repair its archive, and must notice and repair the loss of single objects.</summary>
-internal sealed class BackupRun : SimulatedWorld, IDisposable
+internal sealed class BackupScenario : IDisposable
 {
     private const long FaultyMs = 30_000;
 
@@ -26,6 +23,7 @@ internal sealed class BackupRun : SimulatedWorld, IDisposable
     private const long WriteTimeoutMs = 3_000;
     private const int Keys = 8, Users = 3, SingleLosses = 3, CalmChecks = 10;
 
+    private readonly SimulatedWorld _world;
     private readonly RandomStream _random;
     private readonly ServerSettings _settings;
     private readonly SimulatedBucket _bucket;
@@ -35,13 +33,19 @@ internal sealed class BackupRun : SimulatedWorld, IDisposable
     private readonly List<SimulatedThread> _threads = [];
     private int _values;
 
-    public BackupRun(ulong seed, Action<string>? listener)
-        : base(seed, ProfileOf(seed), listener)
+    public BackupScenario(SimulatedWorld world)
     {
-        _random = new RandomStream(seed, "backups");
-        _bucket = new SimulatedBucket(this) { Faults = BucketFaults.Draw(_random) };
-        _model = new ArchiveModel(this);
-        _invariants = new ArchiveInvariants(this, _bucket, _model);
+        _world = world;
+        _random = new RandomStream(world.Seed, "backups");
+        _bucket = new SimulatedBucket(world) { Faults = BucketFaults.Draw(_random) };
+        _model = new ArchiveModel(world);
+        _invariants = new ArchiveInvariants(world, _bucket, _model);
+        world.Bucket = _bucket;
+        world.Started += OnStarted;
+        world.BeforeChecks += _model.Observe;
+        world.Invariants.Model.Reference!.Committed += _model.Commit;
+        world.AfterChecks += OnIteration;
+        world.Ended += OnEnded;
         _settings = new ServerSettings
         {
             MaxMemoryBytes = 256 << 20,
@@ -56,45 +60,46 @@ internal sealed class BackupRun : SimulatedWorld, IDisposable
     /// <summary>The number of real threads that this run has started and that have not exited.</summary>
     public int LiveThreads => _threads.Count(thread => thread.IsAlive);
 
-    private IEnumerable<BackupProcess> Processes => Machines.Where(machine => machine.IsUp).Select(machine => _processes[machine]);
+    private IEnumerable<BackupProcess> Processes => _world.Machines.Where(machine => machine.IsUp).Select(machine => _processes[machine]);
 
-    /// <summary>The seed's usual crashes, pauses and partitions, without the faults that have nothing to do with backups.</summary>
-    public static FaultProfile ProfileOf(ulong seed)
+    /// <summary>The seed's usual crashes, pauses and partitions, and the faults of buckets and clocks.</summary>
+    public static FaultProfile Draw(ulong seed)
     {
         FaultProfile drawn = FaultProfile.Draw(seed);
-        return new FaultProfile
+        RandomStream random = new(seed, "faults of backups");
+        FaultProfile profile = new()
         {
+            Services = new ServiceProfile(HasMachineFaults: true, HasAccounts: false, HostileTenants: 0, Logins: 0, CompactEveryMs: 0),
             Machines = Math.Min(drawn.Machines, 3),
-            Network = NetworkFaults.None,
             LinkFaults = drawn.LinkFaults,
-            PartitionEveryMs = 2 * drawn.PartitionEveryMs,
-            CrashEveryMs = drawn.CrashEveryMs,
-            PauseEveryMs = drawn.PauseEveryMs,
-            DiskErrorEveryMs = 0,
-            DiskStallPerMille = 0,
-            MaxDriftPercent = 0,
             SnapshotLogBytes = drawn.SnapshotLogBytes,
             CatchUpBytes = drawn.CatchUpBytes,
-            MembershipEveryMs = 0,
-            WipeEveryMs = 0,
-            FalsifiesHashes = false,
-            CorruptsState = false,
+            HasPriorities = drawn.HasPriorities,
         };
+        return profile
+            .WithFaultsOf(drawn, Fault.Crash, Fault.Pause)
+            .With(Fault.Links, 2 * drawn.MeanMs(Fault.Links))
+            .WithIf(random.OneIn(2), Fault.BucketOutage)
+            .WithIf(random.OneIn(3), Fault.BucketLoss)
+            .WithIf(random.OneIn(2), Fault.ClockStep)
+            .WithIf(random.OneIn(3), Fault.Outage);
+    }
+
+    public static void Run(SimulatedWorld world)
+    {
+        using BackupScenario scenario = new(world);
+        scenario.Run();
     }
 
     /// <summary>Runs all phases. A broken rule is an exception.</summary>
     public void Run()
     {
-        Trace.Print($"a backup every {_settings.BackupIntervalMs} ms, changes every {_settings.BackupArchiveIntervalMs} ms, {_bucket.Faults}");
-        Found(InitialCluster.Create(Enumerable.Range(1, Profile.Machines).Select(i => (NameOf(i), AddressOf(i)))), new ClusterId(Seed | 1));
-        foreach (Member member in InitialMembers.Voters)
-        {
-            Admit(AddMachine(member.Name), new NodeIdentity(Cluster, member.Id, member.Name, BootstrapPhase.Formed, InitialMembers));
-        }
-
+        _world.Trace.Print($"a backup every {_settings.BackupIntervalMs} ms, changes every {_settings.BackupArchiveIntervalMs} ms, {_bucket.Faults}");
+        _world.FormCluster();
         Commit(DrawPut);
-        StartFaults();
-        RunFor(FaultyMs);
+        StartClients();
+        _world.StartFaults();
+        _world.RunFor(FaultyMs);
         Heal();
         Commit(DrawPut);
         Await("the archive is not repaired", FindUnrepaired);
@@ -114,7 +119,7 @@ internal sealed class BackupRun : SimulatedWorld, IDisposable
     /// <summary>Ends all processes.</summary>
     public void Dispose()
     {
-        foreach (SimulatedMachine machine in Machines)
+        foreach (SimulatedMachine machine in _world.Machines)
         {
             OnEnded(machine);
         }
@@ -122,45 +127,21 @@ internal sealed class BackupRun : SimulatedWorld, IDisposable
         _invariants.Dispose();
     }
 
-    public override Replica CreateReplica(SimulatedMachine machine, NodeOptions options, NodeInitialState start) =>
-        (_processes[machine] = new BackupProcess(this, machine, _bucket, _settings, options, start)).StartedReplica;
-
-    public override void StartJoining(SimulatedMachine machine) => throw new NotSupportedException("The members of this run never change.");
-
-    public override bool TryBoot(SimulatedMachine machine, Action boot) => TryRun(machine, boot);
-
-    public override bool TryRun(SimulatedMachine machine, Action work)
+    private void OnStarted(SimulatedMachine machine)
     {
-        try
-        {
-            work();
-            return true;
-        }
-        catch (SimulatedPowerCutException)
-        {
-            machine.PowerCut();
-            StartLater(machine);
-            return false;
-        }
+        BackupProcess process = new(_world, machine.Host!, _settings);
+        _processes[machine] = process;
+        _threads.Add(process.Thread);
+        process.Scheduler.Start();
     }
 
-    public override bool TryRunLoop(SimulatedMachine machine) => TryRun(machine, () =>
+    private void OnIteration(SimulatedMachine machine)
     {
-        machine.ApplyDelay.RunLoop();
-        _model.Observe(machine);
         _processes[machine].Thread.Poll();
         _invariants.NoteReported(_processes[machine].Scheduler.ArchivedRevision);
-    });
-
-    public override void OnRecovered(NodeId id, RecoveredNode recovered) => Trace.Note(recovered.Found.HardState.Term);
-
-    public override void OnStarted(SimulatedMachine machine)
-    {
-        _threads.Add(_processes[machine].Thread);
-        _processes[machine].Scheduler.Start();
     }
 
-    public override void OnEnded(SimulatedMachine machine)
+    private void OnEnded(SimulatedMachine machine)
     {
         if (_processes.Remove(machine, out BackupProcess? process))
         {
@@ -168,87 +149,24 @@ internal sealed class BackupRun : SimulatedWorld, IDisposable
         }
     }
 
-    protected override void Deliver(NodeId from, NodeId to, PeerChannel channel, byte[] frame)
+    private void StartClients()
     {
-        if (Machine(to) is { IsUp: true } machine)
-        {
-            machine.Receive(from, channel, frame);
-        }
+        _world.Every("writes", 150, () => Send(DrawCommand()));
+        _world.Every("compactions", _random.OneIn(2) ? 2_000 : 0, () => Send(CompactCommand.Encode(_model.Newest.Revision)));
+        _world.Every("restores", 1_000, () =>
+            _invariants.CheckRandomPoints(_world.DrawRunning(_random) is { } up ? _processes[up].Scheduler.ArchivedRevision : 0));
     }
-
-    private void StartFaults()
-    {
-        new Nemesis(this).Start();
-        Every(isOn: true, 150, () => Send(DrawCommand()));
-        Every(isOn: true, 1_000, () => _invariants.CheckRandomPoints(DrawRunning(_random) is { } up ? _processes[up].Scheduler.ArchivedRevision : 0));
-        Every(_random.OneIn(2), 2_000, () => Send(CompactCommand.Encode(_model.Newest.Revision)));
-        Every(_random.OneIn(2), 10_000, () => _bucket.DownUntilMs = Events.NowMs + _random.Between(100, 8_000));
-        Every(_random.OneIn(3), 5_000, _bucket.LoseObject);
-        Every(_random.OneIn(2), 8_000, StepClock);
-        Every(_random.OneIn(3), 12_000, KillAll);
-    }
-
-    private void Every(bool isOn, int meanMs, Action strike)
-    {
-        if (isOn)
-        {
-            Events.After(_random.Between(1, 2000L * meanMs), () =>
-            {
-                if (!IsHealed)
-                {
-                    strike();
-                    Every(isOn, meanMs, strike);
-                }
-            });
-        }
-    }
-
-    // One clock at a time is wrong, by so much that it cannot be taken for an election.
-    private void StepClock()
-    {
-        if (Machines.All(other => other.TimeOfDayOffsetMs == 0) && DrawRunning(_random) is { } machine)
-        {
-            machine.TimeOfDayOffsetMs = _random.Between(600_000, 3_600_000) * (_random.OneIn(2) ? 1 : -1);
-            Trace.Print($"the time of day of {machine.Id} steps by {machine.TimeOfDayOffsetMs} ms");
-            Events.After(_random.Between(100_000, 4_000_000), () =>
-            {
-                machine.TimeOfDayOffsetMs = 0;
-                Trace.Print($"the time of day of {machine.Id} is right");
-            });
-        }
-    }
-
-    private void KillAll()
-    {
-        foreach (SimulatedMachine machine in Machines.Where(machine => machine.IsUp))
-        {
-            machine.Kill("all processes are killed");
-            StartLater(machine);
-        }
-    }
-
-    private void StartLater(SimulatedMachine machine) => Events.After(_random.Between(1_000_000, 4_000_000), () =>
-    {
-        if (!machine.IsUp)
-        {
-            machine.Start();
-        }
-    });
 
     // Listings stay as they are: a server that lists badly does so for good.
     private void Heal()
     {
-        IsHealed = true;
-        Trace.Print("the faults end");
-        Network.Heal();
-        (_bucket.DownUntilMs, _bucket.Faults) = (0, _bucket.Faults with { ErrorPerMille = 0, StallPerMille = 0 });
-        foreach (SimulatedMachine machine in Machines)
-        {
-            machine.Disk.CutPowerAfter(-1);
-        }
+        _world.Heal();
+        _bucket.DownUntilMs = 0;
+        _bucket.Faults = _bucket.Faults with { ErrorPerMille = 0, StallPerMille = 0 };
+        _world.Settle();
 
-        // Every pause, crash and step of a clock ends by itself within this time.
-        RunFor(5_000);
+        // Every step of a clock ends by itself within this time.
+        _world.RunFor(5_000);
     }
 
     // While the bucket refuses writes, the cluster cannot repair the loss, and must report it.
@@ -260,7 +178,7 @@ internal sealed class BackupRun : SimulatedWorld, IDisposable
         if ((!_bucket.Faults.HasIncompleteListings && _invariants.Ranges() != ranges) || _invariants.FindDefect() is not null)
         {
             Await("the loss is not noticed", () => Processes.Any(process => process.Scheduler.Error is not null) ? null : "no node reports an error");
-            Coverage.Hit("loss reported until it was repaired");
+            _world.Coverage.Hit("loss reported until it was repaired");
         }
 
         _bucket.IsReadOnly = false;
@@ -276,11 +194,11 @@ internal sealed class BackupRun : SimulatedWorld, IDisposable
         foreach (Func<ReadOnlyMemory<byte>> draw in new[] { DrawPut, () => _model.ChangeUser("intruder", $"secret-{++_values}") })
         {
             Commit(draw);
-            RunFor(PollMs);
+            _world.RunFor(PollMs);
         }
 
         _invariants.Require(new RestorePoint(_model.Newest.Revision));
-        _invariants.Require(_invariants.At(Events.NowMs - (PollMs / 2)));
+        _invariants.Require(_invariants.At(_world.Events.NowMs - (PollMs / 2)));
         _invariants.Require(new RestorePoint());
     }
 
@@ -316,7 +234,7 @@ internal sealed class BackupRun : SimulatedWorld, IDisposable
     // The model learns the outcome from the log.
     private void Send(ReadOnlyMemory<byte> command)
     {
-        if (DrawRunning(_random) is { } machine)
+        if (_world.DrawRunning(_random) is { } machine)
         {
             _ = machine.Replica!.WriteAsync(command, machine.NowMs + WriteTimeoutMs).AsTask();
             machine.ScheduleLoopSoon();
@@ -342,18 +260,10 @@ internal sealed class BackupRun : SimulatedWorld, IDisposable
     /// <param name="findObstacle">Says what is still missing; null if nothing is.</param>
     private void Await(string failure, Func<string?> findObstacle)
     {
-        long endMs = Events.NowMs + MaxRepairMs;
-        for (RunFor(PollMs); findObstacle() is { } obstacle; RunFor(PollMs))
+        long endMs = _world.Events.NowMs + MaxRepairMs;
+        for (_world.RunFor(PollMs); findObstacle() is { } obstacle; _world.RunFor(PollMs))
         {
-            SimAssert.That(Events.NowMs < endMs, $"{failure} within {MaxRepairMs} ms: {obstacle}");
-        }
-    }
-
-    private void RunFor(long durationMs)
-    {
-        for (long endMs = Events.NowMs + durationMs; Events.NowMs < endMs;)
-        {
-            SimAssert.That(Events.Step(), "no event is left: the cluster is stuck");
+            SimAssert.That(_world.Events.NowMs < endMs, $"{failure} within {MaxRepairMs} ms: {obstacle}");
         }
     }
 }

@@ -4,9 +4,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Injects the link faults that the run's profile enables, at random times, until the fault phase ends. Each fault ends by itself after a while, or
-/// when the whole network is repaired.</summary>
-internal sealed class NetworkNemesis
+/// <summary>Injects the link faults that the run's profile enables. Each ends by itself after a while, or when the whole network is repaired.</summary>
+internal sealed class LinkFaults
 {
     private const long MaxLastsUs = 6_000_000;
     private const long MaxFlapUs = 400_000;
@@ -20,7 +19,7 @@ internal sealed class NetworkNemesis
     private readonly RandomStream _random;
     private readonly List<Action> _injectors = [];
 
-    public NetworkNemesis(SimulatedWorld world)
+    public LinkFaults(SimulatedWorld world)
     {
         _world = world;
         _random = new RandomStream(world.Seed, "network nemesis");
@@ -139,7 +138,7 @@ internal sealed class NetworkNemesis
 
         if (times > 0)
         {
-            Later(_random.Between(1_000, MaxFlapUs), () => FlapOn(partition, times - 1));
+            _world.Later(_random.Between(1_000, MaxFlapUs), () => FlapOn(partition, times - 1));
         }
     }
 
@@ -156,7 +155,7 @@ internal sealed class NetworkNemesis
             Partition clog = Partition.Between([one], [.. all.Where(other => other != one)]);
             clogs.Add((one, clog));
             atUs += _random.Between(1, MaxSwizzleUs);
-            Later(atUs, () =>
+            _world.Later(atUs, () =>
             {
                 _world.Network.Raise(clog);
                 Print($"{one} is cut off");
@@ -170,7 +169,7 @@ internal sealed class NetworkNemesis
             (NodeId one, Partition clog) = clogs[drawn];
             clogs.RemoveAt(drawn);
             atUs += _random.Between(1, MaxSwizzleUs);
-            Later(atUs, () =>
+            _world.Later(atUs, () =>
             {
                 _world.Network.Clear(clog);
                 Print($"{one} is no longer cut off");
@@ -188,7 +187,7 @@ internal sealed class NetworkNemesis
         _world.Network.HalfOpen(from, to);
         _world.Coverage.Hit("connection half-open");
         Print($"{from}'s connections to {to} are dead, but it does not know");
-        Later(_random.Between(10_000, MaxNoticedUs), () =>
+        _world.Later(_random.Between(10_000, MaxNoticedUs), () =>
         {
             _world.Network.Reconnect(from, to);
             Print($"{from} has reconnected to {to}");
@@ -238,21 +237,13 @@ internal sealed class NetworkNemesis
     {
         if (_random.OneIn(2))
         {
-            Later(_random.Between(10_000, MaxLastsUs), end);
+            _world.Later(_random.Between(10_000, MaxLastsUs), end);
         }
     }
 
-    private void Later(long delayUs, Action happen) => _world.Events.After(delayUs, () =>
-    {
-        if (!_world.IsHealed)
-        {
-            happen();
-        }
-    });
-
     private void Print(string line) => _world.Trace.Print(line);
 
-    private List<NodeId> Present() => [.. _world.Present.Select(machine => machine.Id)];
+    private List<NodeId> Present() => [.. _world.Present.Select(machine => machine.LinkId)];
 
     private NodeId TakeAny(List<NodeId> from)
     {

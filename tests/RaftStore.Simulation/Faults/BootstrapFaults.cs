@@ -1,11 +1,12 @@
+using RaftStore.Simulation.Bootstrap;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
 using RaftStore.Simulation.Time;
 
-namespace RaftStore.Simulation.Bootstrap;
+namespace RaftStore.Simulation.Faults;
 
 /// <summary>Injects faults during the bootstrap. Crashes machines that have no cluster yet, wipes their disks, and cuts their links.</summary>
-internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap bootstrap, DiscoveryFaults faults, SimulatedNetwork network)
+internal sealed class BootstrapFaults(SimulatedWorld world, SimulatedBootstrap bootstrap, DiscoveryFaults faults, SimulatedNetwork network)
 {
     private const long MaxCutUs = 4_000_000;
 
@@ -23,9 +24,9 @@ internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap 
 
     public void Start()
     {
-        Every(faults.CutEveryMs, () => Cut(Any()));
-        Every(faults.CrashEveryMs, Crash);
-        Every(faults.WipeEveryMs, () => Wipe(Any()));
+        Every("cuts of the bootstrap", faults.CutEveryMs, () => Cut(Any()));
+        Every("crashes of the bootstrap", faults.CrashEveryMs, Crash);
+        Every("wipes of the bootstrap", faults.WipeEveryMs, () => Wipe(Any()));
     }
 
     /// <summary>Called when a machine has advanced in its bootstrap, so that faults can target short-lived states.</summary>
@@ -53,22 +54,13 @@ internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap 
         }
     }
 
-    private void Every(int meanMs, Action strike)
+    private void Every(string name, int meanMs, Action strike) => world.Every(name, meanMs, () =>
     {
-        if (meanMs == 0)
+        if (!bootstrap.IsHealed && !bootstrap.IsFinished)
         {
-            return;
+            strike();
         }
-
-        world.Events.After(_random.Between(1, 2000L * meanMs), () =>
-        {
-            if (!bootstrap.IsHealed && !bootstrap.IsFinished)
-            {
-                strike();
-                Every(meanMs, strike);
-            }
-        });
-    }
+    });
 
     private void Cut(BootstrapHost victim)
     {

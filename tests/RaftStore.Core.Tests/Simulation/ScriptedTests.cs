@@ -1,0 +1,164 @@
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Kv.Commands;
+using RaftStore.Raft;
+using RaftStore.Simulation.Faults;
+using RaftStore.Simulation.Http;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Scenarios;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Simulation.Tests;
+
+/// <summary>Situations that random faults cause only rarely. Each test brings its situation about, and asserts that it has. A broken rule is an
+/// exception.</summary>
+public sealed class ScriptedTests
+{
+    private const long MaxWaitMs = 30_000;
+
+    // Defect: the snapshot had the members that the node was told when it joined, which belong to a later entry.
+    [Fact]
+    public void NewMember_SnapshotIsDueWhileItCatchesUp_SavesNoneWithLaterMembers()
+    {
+        SimulatedWorld world = Start(new FaultProfile { CatchUpBytes = 1 << 10 });
+        ConvergedCluster cluster = new(world);
+        for (int i = 0; i < 40; i++)
+        {
+            Assert.True(cluster.PutsWithin(MaxWaitMs, world.Leader!, valueBytes: 2 << 10));
+        }
+
+        SimulatedMachine joiner = world.AddMachine();
+        joiner.SnapshotLogBytes = 4 << 10;
+        world.Membership.Join(joiner, autoPromote: true, NodeId.None);
+
+        // Ten puts are more than a snapshot's worth.
+        Assert.True(world.Within(MaxWaitMs, () => joiner.Replica is { View.Revision: > 10 and < 40, Snapshots.Installed: 0 }));
+        world.Settle();
+        Assert.True(world.Within(MaxWaitMs, () => joiner.Replica!.Snapshots.Taken > 0));
+    }
+
+    // Defect: the node ignored the token, and the write was then refused as unauthenticated.
+    [Fact]
+    public void Token_NodeDoesNotKnowOfAuthenticationYet_IsNotIgnored() => SimulatedCluster.Run(nodes: 3, async cluster =>
+    {
+        GrpcCaller etcd = cluster.Grpc(cluster.Leader);
+        SimulatedMachine behind = cluster.Nodes.First(node => node != cluster.Leader);
+        await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
+        await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
+        await cluster.DelayAsync(TimeSpan.FromSeconds(1));
+        behind.Kill("killed");
+        await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
+        AuthenticateResponse login = await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "root", Password = "secret" });
+        cluster.Isolate(behind);
+        behind.Start();
+        Assert.False(behind.Host!.Permissions.Rules!.IsEnabled);
+
+        // The node catches up just after it has given up asking the leader about the token.
+        Task put = cluster.Grpc(behind, login.Token).CallAsync(EtcdMethods.Put, new PutRequest { Key = "key"u8.ToArray() });
+        await cluster.DelayAsync(TimeSpan.FromMilliseconds(behind.Host.Settings.RequestTimeoutMs + 100));
+        cluster.Heal();
+
+        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => put)).StatusCode);
+    });
+
+    // Defect of the simulator: the process ended only after everything had been healed, and nobody started it again.
+    [Fact]
+    public void Heal_FileSystemGaveUpDuringAPause_StartsTheNodeAgain()
+    {
+        SimulatedWorld world = Start(new FaultProfile());
+        SimulatedMachine paused = world.Machines[0];
+        paused.Pause();
+        paused.Disk.FailAfter(1);
+        Assert.Throws<StorageIoException>(() => paused.Disk.SyncDirectory(SimulatedMachine.DataPath));
+        Assert.True(paused.Disk.HasGivenUp);
+
+        world.Heal();
+
+        Assert.True(new ConvergedCluster(world).PutsWithin(MaxWaitMs, paused, valueBytes: 1));
+        world.Settle();
+    }
+
+    // Defect of the simulator: it expected the machine to lead, although it may refuse to start.
+    [Fact]
+    public void CheckOfPriorities_PreferredMachineIsDamaged_DoesNotRestartIt()
+    {
+        SimulatedWorld world = Start(new FaultProfile());
+        SimulatedMachine damaged = world.Machines[0];
+        damaged.IsDamaged = true;
+        int incarnation = damaged.Incarnation;
+
+        new SlowLeaderFault(world).CheckPolicy(damaged);
+
+        Assert.Equal(incarnation, damaged.Incarnation);
+    }
+
+    // Defect of the simulator: it expected the node to remember that term. Only some of these seeds restart the node at once.
+    [Fact]
+    public void Damage_ProcessEndsBeforeItsTermIsDurable_DiskIsAccepted() => Assert.Contains(Enumerable.Range(1, 50), seed =>
+    {
+        SimulatedWorld world = Start(new FaultProfile { Machines = 5 }, (ulong)seed);
+        SimulatedMachine leader = world.Leader!;
+        SimulatedMachine slow = world.Machines.First(machine => machine != leader);
+        slow.DiskHangsUntilUs = world.Events.NowUs + (1000 * MaxWaitMs);
+        leader.Kill("killed");
+        Assert.True(world.Within(MaxWaitMs, () => slow.Replica!.Core.Term > world.Invariants.DurableHardState(slow).Term));
+
+        world.Disks.Rot(slow);
+
+        return world.Coverage.Hits.ContainsKey("damaged disk repaired or harmless");
+    });
+
+    // Defect of the simulator: a recovery also applies such an entry, so its state differed from the machine's.
+    [Fact]
+    public void CheckOfRecovery_UncommittedEntryIsOnTheDisk_IgnoresThatMachine()
+    {
+        SimulatedWorld world = Start(new FaultProfile());
+        SimulatedMachine leader = world.Leader!;
+        world.Machines.Where(machine => machine != leader).ToList().ForEach(follower => follower.PowerCut());
+        _ = leader.Replica!.WriteAsync(PutCommand.Encode("key"u8, "value"u8), leader.NowMs + MaxWaitMs).AsTask();
+        Assert.True(world.Within(MaxWaitMs, () => leader.Replica.Core.DurableIndex > leader.Replica.Core.CommitIndex));
+
+        new RecoveryInvariants(world).AtEnd();
+
+        Assert.DoesNotContain("new cluster recovered", world.Coverage.Hits);
+    }
+
+    // Only about one ordinary run in 500 reaches this point.
+    [Fact]
+    public void Start_DiskWasDamagedInUse_KeepsWhatWasCommitted() => Assert.Contains(Enumerable.Range(1, 50), seed =>
+    {
+        SimulatedWorld world = Start(new FaultProfile(), (ulong)seed);
+        SimulatedMachine victim = world.Machines[0];
+        Assert.True(new ConvergedCluster(world).PutsWithin(MaxWaitMs, victim, valueBytes: 100));
+
+        world.Disks.Rot(victim);
+        if (victim.IsUp)
+        {
+            victim.Kill("killed");
+            victim.Start();
+        }
+
+        return world.Coverage.Hits.ContainsKey(Assert.Single(CoveragePoints.Rare));
+    });
+
+    // Defect: a node refused initial members from its join until its next start. If all members had joined, a replaced node with --cluster waited forever.
+    [Fact]
+    public void Nodes_HaveJustJoinedARestoredOne_RespondToInitialMembers() => Assert.Contains(Enumerable.Range(1, 50), seed =>
+    {
+        SimulatedWorld world = new((ulong)seed, DeploymentScenario.Draw((ulong)seed));
+        new DeploymentScenario(world).Run(faultyMs: 0);
+
+        Assert.All(world.Deployment!.Originals, node => Assert.True(node.Process!.Bootstrap is not null, $"{node} refuses initial members"));
+        return world.Deployment.Originals.Any(node => node.Machine.Identity!.Instance != 0);
+    });
+
+    private static SimulatedWorld Start(FaultProfile profile, ulong seed = 1)
+    {
+        SimulatedWorld world = new(seed, profile);
+        world.FormCluster();
+        Assert.True(world.Within(MaxWaitMs, () => world.Leader is not null));
+        world.Settle();
+        return world;
+    }
+}
