@@ -1,6 +1,8 @@
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Server.Tests.Support;
+using RaftStore.Simulation;
+using RaftStore.Simulation.Http;
 using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Server.Tests.Etcd;
@@ -199,25 +201,26 @@ public sealed class EtcdCornerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Token_UsedOnlyOnAStream_OutlivesItsTimeToLive()
+    public void Token_UsedOnlyOnAStream_OutlivesItsTimeToLive() => SimulatedCluster.Run(nodes: 1, flags => flags with { LoginMs = 4_000 }, async cluster =>
     {
-        await using TestServer server = await TestServer.StartReadyAsync(("login-ttl", "4s"));
-        using EtcdCaller etcd = new(server.BaseAddress);
-        await EnableAuthAsync(etcd);
-        Metadata polling = await LogInAsync(etcd, "root", "secret");
-        long lease = (await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 8 }, polling)).Id;
-        Metadata streaming = await LogInAsync(etcd, "root", "secret");
-        using var renewals = etcd.Open(EtcdMethods.LeaseKeepAlive, streaming);
+        GrpcCaller etcd = cluster.Grpc();
+        await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
+        await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
+        await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
+        AuthenticateResponse login = await etcd.CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "root", Password = "secret" });
+        GrpcCaller streaming = cluster.Grpc(token: login.Token);
+        LeaseKeepAliveRequest renewal = new() { Id = 1 };
+        using var renewals = streaming.Open(EtcdMethods.LeaseKeepAlive, renewal);
 
-        await TestServer.UntilAsync(async () =>
+        for (int tenths = 0; tenths < 80; tenths++)
         {
-            await renewals.RequestStream.WriteAsync(new() { Id = 1 });
-            await NextAsync(renewals);
-            return (await etcd.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = lease }, polling)).Ttl == -1;
-        }, "8 s have passed");
+            Assert.NotNull(await renewals.ReadAsync());
+            await cluster.DelayAsync(TimeSpan.FromMilliseconds(100));
+            renewals.Write(renewal);
+        }
 
-        Assert.Equal(0, (await etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k") }, streaming)).Count);
-    }
+        Assert.Equal(0, (await streaming.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("k") })).Count);
+    });
 
     [Fact]
     public async Task Authorization_MeantForAProxy_IsIgnored()

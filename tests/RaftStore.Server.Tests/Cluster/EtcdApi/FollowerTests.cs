@@ -1,5 +1,8 @@
 using Grpc.Core;
 using RaftStore.Etcd;
+using RaftStore.Simulation;
+using RaftStore.Simulation.Http;
+using RaftStore.Simulation.Machines;
 using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Cluster.Tests.EtcdApi;
@@ -51,13 +54,11 @@ public sealed class FollowerTests(SharedCluster shared)
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Lock_FailedCallLeavesLate_ReleasesTheLockUnlessItWasRetried(bool isRetried)
+    public void Lock_FailedCallLeavesLate_ReleasesTheLockUnlessItWasRetried(bool isRetried) => SimulatedCluster.Run(nodes: 3, async cluster =>
     {
-        using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3, Faults);
-        TestNode leader = await cluster.LeaderAsync();
-        TestNode cut = (await cluster.FollowersAsync())[0];
-        using EtcdCaller etcd = new(new Uri(leader.ClientAddress));
-        using EtcdCaller isolated = new(new Uri(cut.ClientAddress));
+        SimulatedMachine cut = cluster.Nodes.First(node => node != cluster.Leader);
+        GrpcCaller etcd = cluster.Grpc(cluster.Leader);
+        GrpcCaller isolated = cluster.Grpc(cut);
         foreach (long lease in (long[])[1, 2, 3])
         {
             await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = lease, Ttl = 3600 });
@@ -66,7 +67,7 @@ public sealed class FollowerTests(SharedCluster shared)
         LockResponse first = await LockAsync(etcd, 1);
         Task<LockResponse> failing = LockAsync(isolated, 2);
         await QueueIsAsync("lock/1:1", "lock/2:1");
-        await InjectAsync(cut, $$"""{"to":[{{OthersOf(cut)}}],"from":[{{OthersOf(cut)}}],"drop":true}""");
+        cluster.Isolate(cut);
         Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => failing)).StatusCode);
         Task again = isRetried ? LockAsync(etcd, 2) : Task.CompletedTask;
         Task<LockResponse> third = LockAsync(etcd, 3);
@@ -74,24 +75,26 @@ public sealed class FollowerTests(SharedCluster shared)
         await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
         await again;
 
-        await cut.Http.SendJsonAsync(HttpMethod.Delete, "/v1/faults", null);
-        await cluster.PutAsync(cut, "healed", "");
+        cluster.Heal();
+        await isolated.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("healed") });
 
         // Nothing shows that a failed call has given up without a change. It tries twice a second.
-        await (isRetried ? Eventually.PassAsync(TimeSpan.FromSeconds(2)) : third);
+        await (isRetried ? cluster.DelayAsync(TimeSpan.FromSeconds(2)) : third);
 
         Assert.Equal(isRetried ? ["lock/2:1", "lock/3:1"] : (string[])["lock/3:1"], await QueueAsync());
         Assert.Equal(!isRetried, third.IsCompleted);
 
-        static Task<LockResponse> LockAsync(EtcdCaller via, long lease)
+        static Task<LockResponse> LockAsync(GrpcCaller via, long lease)
             => via.CallAsync(EtcdMethods.Lock, new LockRequest { Name = Bytes("lock"), Lease = lease });
 
-        string OthersOf(TestNode node) => string.Join(',', cluster.Nodes.Where(other => other != node).Select(other => $"\"{other.Name}\""));
+        async Task<string[]> QueueAsync()
+        {
+            RangeResponse queue = await etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("lock/"), RangeEnd = Bytes("lock0") });
+            return [.. queue.Kvs!.Select(key => $"{Text(key.Key)}:{key.Version}")];
+        }
 
-        async Task<string[]> QueueAsync() => [.. (await etcd.ListAsync("lock/")).Kvs!.Select(key => $"{Text(key.Key)}:{key.Version}")];
-
-        Task QueueIsAsync(params string[] keys) => cluster.HoldsAsync(string.Join(' ', keys), async () => (await QueueAsync()).SequenceEqual(keys));
-    }
+        Task QueueIsAsync(params string[] keys) => cluster.UntilAsync(async () => (await QueueAsync()).SequenceEqual(keys));
+    });
 
     // Defect: the watches reported progress for ever, so no client moved to another node.
     [Fact]

@@ -1,5 +1,8 @@
 using Grpc.Core;
 using RaftStore.Etcd;
+using RaftStore.Simulation;
+using RaftStore.Simulation.Http;
+using RaftStore.Simulation.Machines;
 using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Cluster.Tests.EtcdApi;
@@ -37,23 +40,22 @@ public sealed class NoLeaderTests
 
     // As etcd 3.5.30 does. Its Go client does not repeat a write.
     [Fact]
-    public async Task Calls_DuringAnOutage_WaitForTheLeader()
+    public void Calls_DuringAnOutage_WaitForTheLeader() => SimulatedCluster.Run(nodes: 2, flags => flags with { RequestTimeoutMs = 60_000 }, async cluster =>
     {
-        using TestCluster cluster = await TestCluster.StartAsync(2, "--request-timeout", "1m");
-        (TestNode left, TestNode paused) = (cluster.Nodes[0], cluster.Nodes[1]);
-        using EtcdCaller etcd = new(new Uri(left.ClientAddress));
+        GrpcCaller etcd = cluster.Grpc();
+        using HttpClient http = cluster.Http();
+        SimulatedMachine paused = cluster.Nodes[1];
         paused.Pause();
-        await cluster.HoldsAsync("it has no leader", async () => (await etcd.CallAsync(EtcdMethods.Status, new EmptyRequest())).Leader == 0);
+        await cluster.UntilAsync(async () => (await etcd.CallAsync(EtcdMethods.Status, new EmptyRequest())).Leader == 0);
 
-        Task<long> put = etcd.PutAsync("k", "v");
-        using var watch = etcd.Open(EtcdMethods.Watch);
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } });
+        Task<PutResponse> put = etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("k"), Value = Bytes("v") });
+        using var watch = etcd.Open(EtcdMethods.Watch, new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k") } });
 
-        Assert.True((await NextAsync(watch)).Created);
+        Assert.True((await watch.ReadAsync())!.Created);
         Assert.Contains("etcdserver: no leader", (await etcd.CallAsync(EtcdMethods.Status, new EmptyRequest())).Errors!);
-        Assert.Equal(200, (await left.Http.SendJsonAsync(HttpMethod.Get, "/health?serializable=true", null)).Status);
-        Assert.Equal(503, (await left.Http.SendJsonAsync(HttpMethod.Get, "/health", null)).Status);
+        Assert.Equal(200, (int)(await http.GetAsync("/health?serializable=true")).StatusCode);
+        Assert.Equal(503, (int)(await http.GetAsync("/health")).StatusCode);
         paused.Resume();
-        Assert.Equal(await put, Assert.Single((await NextAsync(watch)).Events!).Kv!.ModRevision);
-    }
+        Assert.Equal((await put).Header!.Revision, Assert.Single((await watch.ReadAsync())!.Events!).Kv!.ModRevision);
+    });
 }
