@@ -59,9 +59,11 @@ public sealed class WordTests
         => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("src/", StringComparison.Ordinal))
             .Except(["src/RaftStore.Server/Connections/ClientTls.cs", "src/RaftStore.Contracts/Tls/TrustAnchors.cs"]), SkipsCertificates, codeOnly: true));
 
+    // The simulator's clients wait in virtual time.
     [Fact]
     public void Tests_Sleeping_IsAbsent()
-        => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("tests/", StringComparison.Ordinal)), Sleeps, codeOnly: true));
+        => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("tests/", StringComparison.Ordinal))
+            .Except(["tests/RaftStore.Simulation/Tenants/ClientContext.cs"]), Sleeps, codeOnly: true));
 
     [Fact]
     public void EveryFile_Regions_AreAbsent() => Rule.AssertNone(Find(Repository.Files(".cs"), Region, codeOnly: false));

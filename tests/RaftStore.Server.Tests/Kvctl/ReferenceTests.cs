@@ -27,7 +27,7 @@ public sealed class ReferenceTests
 
     private static string Render(KvctlRootCommand root)
     {
-        var page = new StringBuilder("# kvctl commands\n\n<!-- Generated from the command tree by tests/RaftStore.Server.Tests/Kvctl/ReferenceTests.cs. Do not edit. -->\n\n");
+        var page = new StringBuilder("# kvctl commands\n\n<!-- Generated from the command tree by ReferenceTests.cs. Do not edit. -->\n\n");
         page.Append(Paragraphs(root.Description!)).Append("| group | commands |\n| --- | --- |\n");
         page.AppendJoin("", root.Groups.Select(group =>
             $"| {group.Title} | {string.Join(", ", group.Commands.Select(command => $"[{command.Name}](#kvctl-{command.Name})"))} |\n"));

@@ -40,7 +40,7 @@ public sealed class TestCluster : IDisposable
     /// <summary>Server flags for tests that need one leader throughout, even on a machine that stalls for seconds.</summary>
     public static string[] LongTimeouts => ["--election-timeout-min", "6s", "--election-timeout-max", "7s", "--request-timeout", "14s"];
 
-    /// <summary>The CA of a cluster from <see cref="StartSecuredAsync"/>; otherwise null.</summary>
+    /// <summary>The CA of a secured cluster; otherwise null.</summary>
     public RaftStoreTestCertificates? Certificates { get; }
 
     /// <summary>The part of a connection string that makes a client the user root of a secured cluster.</summary>

@@ -10,7 +10,7 @@ import { keyLink } from './usage.js';
 import { Diff, Value } from './value.js';
 
 const PAGE = 20;
-const UNKNOWN = 'This is from before the upgrade that began to record times and authors.';
+const UNKNOWN = 'Its time and author were not recorded, as for keys from a snapshot of etcd.';
 const CAUSES = { anonymous: 'Authentication was off.', 'lease-expiry': 'A lease was not renewed in time.', cluster: 'A node cleaned up.', unknown: null };
 
 export const When = ({ time, timeInDoubt }) => !time ? html`<i class="when muted" title=${UNKNOWN}>time unknown</i>` : html`
