@@ -1,6 +1,5 @@
 using RaftStore.Client.Tests.Fakes;
 using RaftStore.Contracts;
-using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Client.Tests;
 

@@ -1,7 +1,6 @@
 using System.Net.Sockets;
 using System.Text.Json.Serialization;
 using RaftStore.Client.Tests.Fakes;
-using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Client.Tests;
 

@@ -1,5 +1,4 @@
 using Medallion.Threading;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using RaftStore.DistributedLock;
 using RaftStore.Providers.Tests.Support;

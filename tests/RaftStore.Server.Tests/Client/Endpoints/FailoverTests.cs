@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Client.Tests.Endpoints;
 

@@ -1,6 +1,5 @@
 using RaftStore.Client.Tests.Fakes;
 using RaftStore.Server.Tests.Support;
-using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Client.Tests.Transport;
 

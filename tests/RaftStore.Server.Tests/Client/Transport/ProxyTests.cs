@@ -1,5 +1,4 @@
 using RaftStore.Client.Tests.Fakes;
-using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Client.Tests.Transport;
 

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using Grpc.Core;
 using RaftStore.Kvctl.Tests.Fakes;
-using RaftStore.TestKit.Processes;
 
 namespace RaftStore.Kvctl.Tests.Bench;
 
