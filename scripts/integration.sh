@@ -219,7 +219,11 @@ need_next_version() {
 run_tests() { dotnet test --nologo --logger "trx;LogFileName=$suite.trx" --results-directory "$results" "$@"; }
 
 test_extended() { run_tests RaftStore.sln --no-build --filter Category=Extended; }
-test_clusters() { run_tests tests/RaftStore.Server.Tests --no-build --filter 'FullyQualifiedName~RaftStore.Cluster.Tests.&Category!=Extended'; }
+
+test_clusters() {
+  run_tests tests/RaftStore.Server.Tests --no-build \
+    --filter '(FullyQualifiedName~RaftStore.Cluster.Tests.|FullyQualifiedName~RaftStore.Client.Tests.)&Category!=Extended'
+}
 
 # Runs the suite's folder of RaftStore.Integration. Its tests print what they measure.
 test_suite() {

@@ -6,7 +6,6 @@ namespace RaftStore.House.Tests;
 /// The release's own script builds a Debian package that lintian accepts. Compiling the native programs takes minutes, so small ones stand in for them.
 /// They start the real programs on the JIT compiler, so the manual pages and completions are those of a release.
 /// </summary>
-[Trait("Category", "Tools")]
 public sealed class DebianPackageTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-deb-");

@@ -24,6 +24,12 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
 
         // If the unchanged code fails too, the failure says nothing about a mutant. The same workers run it, in case a mutant has left damage in one.
         await Parallel.ForEachAsync(_noticed.Values.Distinct(), perCore, (trial, _) => RunUnchangedAsync(trial));
+        if (!_falseAlarms.IsEmpty)
+        {
+            await output.WriteLineAsync(string.Join('\n', _falseAlarms));
+            return 6;
+        }
+
         RecordSeeds();
         return Summarize();
     }
@@ -76,7 +82,7 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
         string? failure = await RunAsync(trial, mutant: null);
         if (failure is not null)
         {
-            _falseAlarms.Enqueue($"{trial.Program} {trial.Arguments}: {failure}");
+            _falseAlarms.Enqueue($"FALSE ALARM: this also fails without any mutant: {trial.Program} {trial.Arguments}: {failure}");
         }
     }
 
@@ -112,20 +118,10 @@ public sealed class MutantRunner(string repository, RunOptions options, TextWrit
 
     private int Summarize()
     {
-        foreach (string failure in _falseAlarms)
-        {
-            output.WriteLine($"FALSE ALARM: this also fails without any mutant: {failure}");
-        }
-
         string[] survivors = [.. options.Mutants.Except(_noticed.Keys).Select(mutant => mutant.Name)];
         if (survivors.Length > 0)
         {
             output.WriteLine($"{survivors.Length} of {options.Mutants.Count} mutants survived: {string.Join(", ", survivors)}");
-            return 6;
-        }
-
-        if (!_falseAlarms.IsEmpty)
-        {
             return 6;
         }
 

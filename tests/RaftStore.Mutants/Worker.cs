@@ -69,7 +69,7 @@ internal sealed class Worker(string repository, string program) : IDisposable
 
         string errors = await _errors;
         Dispose();
-        return $"the process crashed: {errors.TrimEnd().Split('\n')[^1]}";
+        return $"the process crashed: {errors.Trim().ReplaceLineEndings(" ")}";
     }
 
     private Process Start()

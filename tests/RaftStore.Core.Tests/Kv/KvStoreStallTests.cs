@@ -52,6 +52,7 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public void Compact_MillionVersionsOfManyKeys_RunsInShortSlices()
     {
         const int Keys = 50_000;

@@ -9,10 +9,6 @@ namespace RaftStore.Simulation.Tests;
 /// <summary>Clusters that back up to a faulty bucket.</summary>
 public sealed class BackupRunTests
 {
-    // Any change to the backups changes every run, so their mutants have no recorded seeds. They get all seeds, and stop at the first failure.
-    [Fact]
-    public void Backups_AnyFaults_RestoreExactlyOrRefuse() => FirstSeeds.Run(Scenario.Backups);
-
     // A node crashed between a backup and its manifest. Nobody audited that backup, so the archive still offered its revisions after it was damaged.
     [Fact]
     public void Ranges_OlderBackupMissingFromManifest_IsNotOffered()

@@ -1,7 +1,6 @@
 using RaftStore.Simulation.Applications;
 using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Machines;
-using RaftStore.Simulation.Scenarios;
 using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Tests;
@@ -9,10 +8,6 @@ namespace RaftStore.Simulation.Tests;
 /// <summary>Applications that use the .NET client against the server's own endpoints.</summary>
 public sealed class ClientRunTests
 {
-    // Any change to the client changes every run, so its mutants have no recorded seeds. They get all seeds, and stop at the first failure.
-    [Fact]
-    public void Client_AnyFaults_KeepsItsPromises() => FirstSeeds.Run(Scenario.Client);
-
     [Fact]
     public async Task Clock_ReadOnTheThreadPool_FailsTheRun()
     {

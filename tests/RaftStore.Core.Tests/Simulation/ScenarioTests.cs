@@ -19,6 +19,7 @@ public sealed class ScenarioTests
 
     // The point shows that the fault has struck. A fault may miss, so it gets a few seeds.
     [Theory]
+    [Trait("Category", "Extended")]
     [InlineData("cluster", "leader", "leader deposed")]
     [InlineData("deployment", "disk-error", "log failed")]
     [InlineData("leases", "membership", "learner promoted")]

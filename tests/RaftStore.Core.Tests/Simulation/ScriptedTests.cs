@@ -32,8 +32,9 @@ public sealed class ScriptedTests
         joiner.SnapshotLogBytes = 4 << 10;
         world.Membership.Join(joiner, autoPromote: true, NodeId.None);
 
-        // Ten puts are more than a snapshot's worth.
-        Assert.True(world.Within(MaxWaitMs, () => joiner.Replica is { View.Revision: > 10 and < 40, Snapshots.Installed: 0 }));
+        // Thirty puts are worth several snapshots, and the entry that adds the node is still to come.
+        Assert.True(world.Within(MaxWaitMs, () => joiner.Replica is { View.Revision: > 30 and < 40, Snapshots.Installed: 0 }));
+        Assert.Equal(0, joiner.Replica!.Snapshots.Taken);
         world.Settle();
         Assert.True(world.Within(MaxWaitMs, () => joiner.Replica!.Snapshots.Taken > 0));
     }

@@ -30,6 +30,7 @@ public sealed class LargeHistoryTests(ITestOutputHelper output)
     }
 
     [Theory]
+    [Trait("Category", "Extended")]
     [InlineData(false, 16)]
     [InlineData(true, 16)]
     [InlineData(false, 64)]

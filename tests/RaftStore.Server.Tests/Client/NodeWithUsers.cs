@@ -3,7 +3,7 @@ using RaftStore.Contracts;
 
 namespace RaftStore.Client.Tests;
 
-/// <summary>One server with TLS and authentication, which the tests of a class share.
+/// <summary>One server process with TLS and authentication, which the tests of a class share.
 /// The role <c>app</c> may read and write the prefix <c>app/</c>.</summary>
 public sealed class NodeWithUsers : IAsyncLifetime
 {
@@ -28,7 +28,7 @@ public sealed class NodeWithUsers : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _cluster = await TestCluster.StartSecuredAsync(Launchers.Any, 1);
+        _cluster = await TestCluster.StartSecuredAsync(1);
         Root = Connect(options => (options.User, options.Password) = ("root", "secret"));
         await Root.Auth.PutRoleAsync(new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: "app/") { Access = "readwrite" }] });
         AppToken = (await Root.Auth.MakeTokenAsync("app", ["app"])).Token!;

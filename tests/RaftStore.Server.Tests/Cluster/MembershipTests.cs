@@ -53,6 +53,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Cluster_AllNodesReplacedUnderLoad_LosesNothing()
     {
         using TestCluster cluster = await TestCluster.StartAsync(Launchers.Any, 3);

@@ -16,6 +16,7 @@ public sealed class MemoryTests
 
     // Defect: a follower with less memory than its leader ran out, and exited.
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task EndlessWrites_OneVoterHasLessMemory_AreRefusedAndNoNodeDies()
     {
         using var cluster = new TestCluster(3, LongElections);

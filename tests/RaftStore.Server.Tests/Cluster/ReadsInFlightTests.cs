@@ -12,6 +12,7 @@ public sealed class ReadsInFlightTests
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Leader_PausedDuringReads_ServesNoStaleOnes()
     {
         using TestCluster cluster = await TestCluster.StartAsync(3);

@@ -49,8 +49,17 @@ public sealed class ScriptTests : IAsyncLifetime
 
         await ExpectAsync(0, "cluster.sh", "up");
         Assert.Equal("again", (await ExpectAsync(0, "kvctl", "get", "greeting")).Trim());
+        await ExpectAsync(0, "cluster.sh", "wipe");
+        Assert.False(Directory.Exists(_directory), "wipe left something behind");
+    }
 
-        // The same cluster grows to five, loses the disk of one, and shrinks by two.
+    [Fact]
+    [Trait("Category", "Extended")]
+    public async Task Cluster_GrowsToFiveLosesADiskAndShrinks_KeepsItsKeys()
+    {
+        await ExpectAsync(0, "cluster.sh", "up");
+        await PutInTheEndAsync("greeting", "again");
+
         await ExpectAsync(0, "cluster.sh", "up", "5");
         await AreHealthyAsync(5);
         await ExpectAsync(0, "cluster.sh", "kill", "1");

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.State;
@@ -71,8 +72,9 @@ internal static class SnapshotCorruptor
             totals.Add(new KvItemSpan(keyAndValue, place.Key.Length, place.Stamp, place.IsCompressed), replacedBytes: 0);
         }
 
-        StateSummary header = SnapshotFormat.ReadHeader(content, out int tables, out _);
-        SnapshotFormat.WriteHeader(content, header with { VersionSum = totals.HashSum }, tables);
+        // The header ends with the state's hash.
+        StateSummary header = SnapshotFormat.ReadHeader(content, out _, out _) with { VersionSum = totals.HashSum };
+        BinaryPrimitives.WriteUInt128LittleEndian(content.AsSpan(SnapshotFormat.HeaderBytes - Unsafe.SizeOf<UInt128>()), header.Hash());
         return new CorruptKeyVersion(chosen.KeyText, chosen.Stamp.ModRevision);
     }
 

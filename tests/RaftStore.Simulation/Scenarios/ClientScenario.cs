@@ -87,7 +87,7 @@ internal sealed class ClientScenario
     public static void RunEtcdClients(SimulatedWorld world)
     {
         ClientScenario scenario = new(world);
-        scenario.Start(endsSessions: false, app => app.Machine.Start("gRPC client", new EtcdWorkload(app, scenario._servers).RunAsync));
+        scenario.Start(endsSessions: false, app => _ = app.Machine.Start("gRPC client", new EtcdWorkload(app, scenario._servers).RunAsync));
         scenario.Finish();
     }
 

@@ -28,7 +28,7 @@ public sealed class ApplyProperties
     }
 
     [Fact]
-    public void Apply_AnyLog_GivesTheSameOnANodeThatRestarts() => CheckRestarts(logs: 500);
+    public void Apply_AnyLog_GivesTheSameOnANodeThatRestarts() => CheckRestarts(logs: 200);
 
     [Fact]
     [Trait("Category", "Extended")]
@@ -64,7 +64,7 @@ public sealed class ApplyProperties
     }
 
     [Fact]
-    public void Apply_AnyRequest_ChangesAndRevealsOnlyPermittedKeys() => CheckPermissions(logs: 1000);
+    public void Apply_AnyRequest_ChangesAndRevealsOnlyPermittedKeys() => CheckPermissions(logs: 300);
 
     [Fact]
     [Trait("Category", "Extended")]

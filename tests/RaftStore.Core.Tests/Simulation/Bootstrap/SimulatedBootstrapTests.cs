@@ -28,6 +28,7 @@ public sealed class SimulatedBootstrapTests
     };
 
     [Fact]
+    [Trait("Category", "Extended")]
     public void SimulatedBootstrap_AllFaults_EndsWithOneCluster()
     {
         SortedDictionary<string, long> seen = RunAll(Hard);
@@ -41,6 +42,7 @@ public sealed class SimulatedBootstrapTests
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public void SimulatedBootstrap_SplitNames_TwoClustersOnlyIfNeverMet()
     {
         SortedDictionary<string,

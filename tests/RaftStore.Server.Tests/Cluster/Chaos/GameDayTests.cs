@@ -14,6 +14,7 @@ public sealed class GameDayTests : IAsyncLifetime
     private static string Script => Path.Combine(ServerProgram.RepositoryRoot, "scripts", "cluster.sh");
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Check_DuringKillsAndPartitions_FindsNoFault()
     {
         (int upCode, string up) = await RunAsync("bash", Script, "up");

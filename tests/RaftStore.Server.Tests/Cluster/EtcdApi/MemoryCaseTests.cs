@@ -198,6 +198,7 @@ public sealed class MemoryCaseTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Extended")]
     public async Task Transactions_OfManyTinyParts_AreChargedForTheirDecodedSize()
     {
         TestNode node = await StartAsync(1);

@@ -48,7 +48,7 @@ internal sealed class FakeCluster : IDisposable
     public static Reply CheckpointOf(string prefix, string state, TimeSpan age = default, string more = "")
     {
         long probedAtMs = (DateTimeOffset.UtcNow - age).ToUnixTimeMilliseconds();
-        string checkpoint = $$"""{"format":1,"state":"{{state}}","owner":"a","probedAtMs":{{probedAtMs}},"ttls":[]{{more}} }""";
+        string checkpoint = $$"""{"format":2,"state":"{{state}}","owner":"a","probedAtMs":{{probedAtMs}},"ttls":[]{{more}} }""";
         KvItem item = new()
         {
             Key = Encoding.UTF8.GetBytes("__mirror/" + prefix),
