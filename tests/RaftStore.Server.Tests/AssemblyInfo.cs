@@ -7,5 +7,3 @@ using Xunit.v3;
 
 // These tests use the signals and tools of Linux.
 [assembly: SupportedOSPlatform("linux")]
-
-[assembly: AssemblyFixture(typeof(SharedCluster))]

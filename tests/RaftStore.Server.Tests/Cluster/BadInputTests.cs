@@ -6,7 +6,7 @@ using System.Text;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Foreign nodes and oversize requests change nothing.</summary>
-public sealed class BadInputTests(SharedCluster shared)
+public sealed class BadInputTests(SharedCluster shared) : IClassFixture<SharedCluster>
 {
     [Fact]
     public async Task RandomBytes_OnBothPorts_ChangeNothing()

@@ -3,7 +3,7 @@ using System.Text.Json;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Initial members with empty directories form one cluster, and what one node accepts, every node has.</summary>
-public sealed class BootstrapTests(SharedCluster shared)
+public sealed class BootstrapTests(SharedCluster shared) : IClassFixture<SharedCluster>
 {
     [Theory]
     [InlineData(1)]

@@ -3,7 +3,7 @@ using System.Net;
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Values read through another node have exactly the bytes that were stored.</summary>
-public sealed class ExactBytesTests(SharedCluster shared)
+public sealed class ExactBytesTests(SharedCluster shared) : IClassFixture<SharedCluster>
 {
     [Fact]
     public async Task File_PutUnderAnEncodedKey_IsTheSameOnEveryNode()

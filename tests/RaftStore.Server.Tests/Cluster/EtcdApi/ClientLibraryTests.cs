@@ -4,7 +4,7 @@ using Google.Protobuf;
 namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary>Client libraries for etcd, unchanged, do what their documentation shows.</summary>
-public sealed class ClientLibraryTests(SharedCluster shared)
+public sealed class ClientLibraryTests(SharedCluster shared) : IClassFixture<SharedCluster>
 {
     [Fact]
     [Trait("Category", "Extended")]

@@ -8,7 +8,7 @@ using static RaftStore.TestKit.EtcdCaller;
 namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary>What a follower's clients are told, also while it has trouble.</summary>
-public sealed class FollowerTests(SharedCluster shared)
+public sealed class FollowerTests(SharedCluster shared) : IClassFixture<SharedCluster>
 {
     private static readonly string[] Faults = ["--enable-fault-injection"];
 

@@ -5,7 +5,7 @@ using static RaftStore.TestKit.EtcdCaller;
 namespace RaftStore.Cluster.Tests.EtcdApi;
 
 /// <summary><c>kvctl import --from-etcd</c>. RaftStore has etcd's API, so it can be either side.</summary>
-public sealed class ImportTests(SharedCluster shared)
+public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedCluster>
 {
     [Fact]
     public async Task Import_ClusterThatIsWrittenTo_FollowsItUntilInterrupted()

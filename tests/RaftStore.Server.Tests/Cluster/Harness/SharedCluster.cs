@@ -1,6 +1,6 @@
 namespace RaftStore.Cluster.Tests.Harness;
 
-/// <summary>Three nodes for all tests that inject no fault. The tests run in parallel, so each uses its own keys.</summary>
+/// <summary>Three nodes that the tests of a class share. They inject no fault, and each uses its own keys.</summary>
 public sealed class SharedCluster : IAsyncLifetime
 {
     internal TestCluster Cluster { get; private set; } = null!;
