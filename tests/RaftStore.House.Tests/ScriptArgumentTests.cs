@@ -43,6 +43,7 @@ public sealed class ScriptArgumentTests : IDisposable
     [InlineData("fuzz.sh")]
     [InlineData("mutants.sh")]
     [InlineData("simulate.sh")]
+    [InlineData("precompile.sh")]
     [InlineData("native.sh")]
     [InlineData("package.sh")]
     [InlineData("integration.sh")]

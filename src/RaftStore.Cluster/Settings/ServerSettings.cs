@@ -163,7 +163,8 @@ internal sealed record ServerSettings(FlagSet Flags)
         + "cluster's setting quotaBytes applies, which accepts puts again as soon as there is space.");
 
     public long SnapshotLogBytes { get; init; } = Flags.Size(FlagGroup.Storage, "snapshot-log-size", 256 * MiB, 64 * KiB, TiB,
-        "Takes a snapshot once the log is longer than this and than the last snapshot, or would be slow to replay.");
+        "Takes a snapshot once the log is longer than this and than the last snapshot, or would be slow to replay. "
+        + "The log grows and shrinks by files of a quarter of this, from 4 to 64 MiB.");
 
     public long KeptLogBytes { get; init; } = Flags.Size(FlagGroup.Storage, "log-retention-size", GiB, 0, TiB,
         "How much log a leader keeps for members that are behind. A member that needs more gets a snapshot.");
@@ -233,7 +234,7 @@ internal sealed record ServerSettings(FlagSet Flags)
     public Version EtcdVersion { get; } = Flags.Version(FlagGroup.Etcd, "etcd-version", new Version(3, 5, 30),
         "The version reported to etcd's clients, for tools that require a later etcd. It changes no behaviour.");
 
-    public int EtcdProgressMs { get; } = Flags.Duration(FlagGroup.Etcd, "etcd-progress-interval", 10 * Minute, 100, Hour,
+    public int EtcdProgressMs { get; init; } = Flags.Duration(FlagGroup.Etcd, "etcd-progress-interval", 10 * Minute, 100, Hour,
         "How often an idle watch of etcd's API reports its progress, if it asks for that. It reports earlier if the store's revision has moved.");
 
     public bool InjectsFaults { get; init; } = Flags.Switch(FlagGroup.Testing, "enable-fault-injection",

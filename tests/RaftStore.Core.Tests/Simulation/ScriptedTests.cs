@@ -63,6 +63,45 @@ public sealed class ScriptedTests
         Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => put)).StatusCode);
     });
 
+    // Defect: a watch's periodic notification followed a newer one for the whole stream, so the client's revision went back.
+    [Fact]
+    public void Progress_WatchIsStillInItsHistory_DoesNotGoBack() => SimulatedCluster.Run(nodes: 1, flags => flags with { EtcdProgressMs = 1 }, async cluster =>
+    {
+        GrpcCaller etcd = cluster.Grpc();
+        TxnRequest puts = new() { Success = [] };
+        for (int i = 0; i < 128; i++)
+        {
+            puts.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = new byte[] { 1, (byte)i } } });
+        }
+
+        // One read of the history scans 100,000 changes, so a watch needs two for these.
+        long latest = 0;
+        for (int i = 0; i < 800; i++)
+        {
+            latest = (await etcd.CallAsync(EtcdMethods.Txn, puts)).Header!.Revision;
+        }
+
+        using var stream = etcd.Open(EtcdMethods.Watch, new WatchRequest { ProgressRequest = new() });
+        Assert.Equal(latest, (await stream.ReadAsync())!.Header!.Revision);
+
+        // The watches take turns, so some notifications become due between a watch's two reads.
+        HashSet<long> waiting = [.. Enumerable.Range(1, 10)];
+        foreach (long id in waiting)
+        {
+            stream.Write(new WatchRequest { CreateRequest = new() { Key = "quiet"u8.ToArray(), WatchId = id, StartRevision = 1, ProgressNotify = true } });
+        }
+
+        while (waiting.Count > 0)
+        {
+            WatchResponse response = (await stream.ReadAsync())!;
+            Assert.Equal(latest, response.Header!.Revision);
+            if (!response.Created)
+            {
+                waiting.Remove(response.WatchId);
+            }
+        }
+    });
+
     // Defect of the simulator: the process ended only after everything had been healed, and nobody started it again.
     [Fact]
     public void Heal_FileSystemGaveUpDuringAPause_StartsTheNodeAgain()
