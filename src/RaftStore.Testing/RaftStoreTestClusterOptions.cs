@@ -23,14 +23,9 @@ public sealed class RaftStoreTestClusterOptions
     public bool UseAuthentication { get; set; }
 
     /// <summary>The <c>raftstore</c> flags that every node gets. Each key is a flag's name without the leading dashes, as in <c>["request-timeout"] = "2s"</c>.
-    /// By default, an election starts after 0.5 to 1 s without a leader, and each node may use 256 MiB. A snapshot is due after 16 MiB of log, so a
-    /// new node writes 8 MiB to the disk instead of 128. Names and addresses are assigned by the cluster.</summary>
-    public IDictionary<string, string> Flags { get; } = new Dictionary<string, string>
-    {
-        ["election-timeout-min"] = "500ms",
-        ["max-memory"] = "256MiB",
-        ["snapshot-log-size"] = "16MiB",
-    };
+    /// By default, an election starts after 0.5 to 1 s without a leader, and each node may use 256 MiB. Names and addresses are assigned by the
+    /// cluster.</summary>
+    public IDictionary<string, string> Flags { get; } = new Dictionary<string, string> { ["election-timeout-min"] = "500ms", ["max-memory"] = "256MiB" };
 
     /// <summary>Receives the logs of all nodes; by default nothing is logged. The loggers must not block.</summary>
     public ILoggerFactory LoggerFactory { get; set; } = NullLoggerFactory.Instance;

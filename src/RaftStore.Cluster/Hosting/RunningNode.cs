@@ -72,8 +72,8 @@ internal sealed class RunningNode : IDisposable
     {
         Stopwatch watch = Stopwatch.StartNew();
         (PeerNetwork network, NodeClock clock, ActiveClientCounter clients, FaultInjector? faults, ILogger log, MemoryBudget budget, _, _) = dependencies;
-        WalOptions wal = new() { SegmentBytes = WalOptions.SegmentBytesFor(settings.SnapshotLogBytes), MaxRetainedBytes = settings.KeptLogBytes };
-        RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, wal, clock.NowMs, NowMicroseconds, progress.Take, ReplayedLogCacheBytes);
+        RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions { MaxRetainedBytes = settings.KeptLogBytes }, clock.NowMs,
+            NowMicroseconds, progress.Take, ReplayedLogCacheBytes);
         try
         {
             LogRecovery(log, identity, recovered, watch.ElapsedMilliseconds);

@@ -163,8 +163,7 @@ internal sealed record ServerSettings(FlagSet Flags)
         + "cluster's setting quotaBytes applies, which accepts puts again as soon as there is space.");
 
     public long SnapshotLogBytes { get; init; } = Flags.Size(FlagGroup.Storage, "snapshot-log-size", 256 * MiB, 64 * KiB, TiB,
-        "Takes a snapshot once the log is longer than this and than the last snapshot, or would be slow to replay. "
-        + "The log grows and shrinks by files of a quarter of this, from 4 to 64 MiB.");
+        "Takes a snapshot once the log is longer than this and than the last snapshot, or would be slow to replay.");
 
     public long KeptLogBytes { get; init; } = Flags.Size(FlagGroup.Storage, "log-retention-size", GiB, 0, TiB,
         "How much log a leader keeps for members that are behind. A member that needs more gets a snapshot.");

@@ -54,7 +54,6 @@ internal sealed class HostCluster : IAsyncDisposable
         HeartbeatMs = 50,
         MinElectionTimeoutMs = 300,
         MaxElectionTimeoutMs = 600,
-        SnapshotLogBytes = 16 << 20,
     };
 
     public Task StartAsync(string name) => StartAsync(SettingsOf(name));

@@ -34,7 +34,6 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
         (_settings, _log, _configure) = (settings.ToDictionary(), log, configure);
         _settings.TryAdd("heartbeat-interval", "15ms");
         _settings.TryAdd("election-timeout-min", "150ms");
-        _settings.TryAdd("snapshot-log-size", "16MiB");
 
         // No request may time out just because the machine is busy. A test that waits for a timeout sets its own.
         _settings.TryAdd("request-timeout", "1m");

@@ -22,39 +22,6 @@ public sealed class WriteAheadLogTests
         Assert.True(driver.Log.ReservedBytes > 60 << 10);
     }
 
-    [Theory]
-    [InlineData(64 << 10, 4 << 20)]
-    [InlineData(63 << 20, 8 << 20)]
-    [InlineData(256 << 20, 64 << 20)]
-    [InlineData(1L << 40, 64 << 20)]
-    public void SegmentBytesFor_SnapshotThreshold_IsAQuarterWithinLimits(long snapshotLogBytes, int segmentBytes) =>
-        Assert.Equal(segmentBytes, WalOptions.SegmentBytesFor(snapshotLogBytes));
-
-    [Fact]
-    public void Restart_WithAnotherSegmentSize_KeepsEveryEntry()
-    {
-        ScriptedDisk disk = new();
-        List<EntryBatch> written = [];
-        EntryId snapshot = EntryId.Zero;
-        foreach (int segmentBytes in new[] { 256 << 10, 64 << 10, 512 << 10, 64 << 10, 128 << 10 })
-        {
-            LogDriver driver = new LogDriver(disk) { Options = new WalOptions { SegmentBytes = segmentBytes } }.Start(snapshot);
-            Assert.Equal(LogDriver.Describe(written.Skip((int)snapshot.Index)), LogDriver.Describe(driver.Recovered!.Batches));
-
-            // Each run fills several segments, and leaves recycled ones of its own size behind.
-            for (int i = 0; i < 60; i++)
-            {
-                written.Add(LogDriver.Batch(written.Count + 1, term: 1, payloadBytes: 20_000));
-                driver.Write(Term1, batches: written[^1]);
-            }
-
-            snapshot = written[^20].Last;
-            driver.Log!.Purge(snapshot.Index);
-            driver.Log.Dispose();
-            disk.Restart();
-        }
-    }
-
     [Fact]
     public void Restart_SyncedBatches_AreUnchanged()
     {

@@ -15,9 +15,6 @@ namespace RaftStore.Cluster.Tests.Harness;
 /// compiler.</summary>
 internal sealed class InProcessLauncher : ILauncher
 {
-    /// <summary>The environment of each server. By default, a new node would fill 128 MiB of log files with zeros.</summary>
-    private static readonly Hashtable ShortLog = new() { [SettingSources.EnvironmentName("snapshot-log-size")] = "16MiB" };
-
     public IRunningProgram Start(IReadOnlyList<string> arguments) => new InProcessRun(run => MainAsync([.. arguments], run));
 
     /// <summary>What the program's <c>Main</c> does, without its signals and its console.</summary>
@@ -29,7 +26,7 @@ internal sealed class InProcessLauncher : ILauncher
             {
                 RecoverCommand.Run(rest, run.Writer);
             }
-            else if (SettingSources.Load(arguments, ShortLog, Path.Combine(AppContext.BaseDirectory, "none.json"), run.Writer) is { } settings)
+            else if (SettingSources.Load(arguments, new Hashtable(), Path.Combine(AppContext.BaseDirectory, "none.json"), run.Writer) is { } settings)
             {
                 await ServeAsync(settings, run);
             }
