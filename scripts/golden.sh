@@ -10,6 +10,7 @@
 # N+1; the default is 7490.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+answer_help "$@"
 if (($# != 0)); then
   usage
   exit "$USAGE"

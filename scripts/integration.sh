@@ -57,6 +57,9 @@
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+# dotnet handles Ctrl-C and exits normally, so bash would go on.
+trap 'exit 130' INT
+
 # A suite's name, whether it runs by default or only if named, who may run it, and its steps. Each step is a function below.
 readonly SUITES='
 Release       default  anyone  build_release
@@ -263,8 +266,8 @@ run_suite() {
 add_row() { printf '%-13s %7s %7s %8s %8s  %s\n' "$@" >>"$results/table.txt"; }
 
 names=$(awk 'NF { printf " %s", $1 }' <<<"$SUITES")
+answer_help "$@"
 for suite; do
-  [[ $suite != -h && $suite != --help ]] || { usage && exit 0; }
   [[ "$names " == *" $suite "* ]] || die "$USAGE" "There is no suite '$suite'. There are:$names."
 done
 suites=("$@")

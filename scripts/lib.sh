@@ -22,9 +22,20 @@ die() {
 # Prints the comment at the top of the script that was started.
 usage() { sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$0"; }
 
+# Prints the usage and ends the script, if one of these arguments asks for help.
+answer_help() {
+  local argument
+  for argument; do
+    if [[ $argument == -h || $argument == --help ]]; then
+      usage
+      exit 0
+    fi
+  done
+}
+
 # Ends the script if verb $1 got more than $2 arguments ($3...).
 refuse_extra() {
-  local name=$1 most=$2 takes=("no arguments" "one argument" "two arguments")
+  local name=$1 most=$2 takes=("no arguments" "one argument" "two arguments" "three arguments" "four arguments")
   shift 2
   (($# <= most)) || die "$USAGE" "$name takes ${takes[most]}: leave out '${*:most + 1}'."
 }

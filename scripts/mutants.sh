@@ -10,10 +10,7 @@
 #   --within N tries at most N seeds for each bug, instead of 200
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-if [[ ${1:-} == -h || ${1:-} == --help ]]; then
-  usage
-  exit 0
-fi
+answer_help "$@"
 
 tool="$REPO/tests/RaftStore.Mutants"
 

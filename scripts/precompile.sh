@@ -6,10 +6,7 @@
 #   scripts/precompile.sh
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-if [[ ${1:-} == -h || ${1:-} == --help ]]; then
-  usage
-  exit 0
-fi
+answer_help "$@"
 refuse_extra precompile.sh 0 "$@"
 
 # Prints the directory of the newest installed version 10 of framework $1.

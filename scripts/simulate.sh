@@ -17,13 +17,11 @@
 # --fault adds a fault to every run; "--fault list" names the possible ones.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-if [[ ${1:-} == -h || ${1:-} == --help ]]; then
-  usage
-  exit 0
-fi
+answer_help "$@"
 
 require_dotnet
 project="$REPO/tests/RaftStore.Simulation"
+say "Building the simulator …"
 with_build_lock quietly dotnet_build "$project" -c Release
 
 # Compiling the framework's code for this processor makes many runs faster by about a seventh. But it takes half a second at the start, which a single

@@ -23,7 +23,7 @@ jobs:
       - uses: actions/setup-dotnet@d4c94342e560b34958eacfc5d055d21461ed1c5d # v5.0.0
         with:
           global-json-file: global.json
-      # As root, the script installs the tools that some tests need, and the tests with network namespaces run.
+      # As root, the script installs the tools that some tests need.
       - name: Build with warnings as errors, and run the tests
         run: sudo --preserve-env env "PATH=$PATH" .ci/run
 

@@ -27,6 +27,11 @@ internal static class CommandLine
                 return Refuse($"{option} needs a {(needsName ? "name" : "number")}");
             }
 
+            if (names.ContainsKey(option) || numbers.ContainsKey(option))
+            {
+                return Refuse($"{option} may be given only once");
+            }
+
             if (needsName)
             {
                 names[option] = args[i + 1];
@@ -53,6 +58,12 @@ internal static class CommandLine
         }
 
         Fault[] possible = [.. Fault.All.Where(fault => scenarios.Any(scenario => scenario.CanDraw(fault)))];
+        if (faultName == "list")
+        {
+            Array.ForEach(possible, Console.WriteLine);
+            return 0;
+        }
+
         if (possible.FirstOrDefault(fault => fault.Name == faultName) is not { } added)
         {
             return Refuse($"the possible faults are {string.Join(", ", possible.AsEnumerable())}");

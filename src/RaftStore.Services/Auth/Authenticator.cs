@@ -32,14 +32,20 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         }
 
         // Catch up with the leader first, because this node may not have applied a new user or password yet.
+        Problem? unsure = null;
         if (host.Replica is { } replica)
         {
-            await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs);
+            unsure = OutcomeMapper.BeforeWrite(await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs));
         }
 
         AuthAccount? account = permissions.Rules?.FindUser(user);
-        return await passwords.CheckAsync(user, account, password, from, cancellationToken) is { } wrong
-            ? (anonymous with { Claimed = user }, wrong) : (CallerOf(account, anonymous), null);
+        if (await passwords.CheckAsync(user, account, password, from, cancellationToken) is { } wrong)
+        {
+            // A node that could not catch up cannot know that the password is wrong. Its error sends the client to another node.
+            return (anonymous with { Claimed = user }, unsure ?? wrong);
+        }
+
+        return (CallerOf(account, anonymous), null);
     }
 
     private long NowMs => host.UnixTimeMs;

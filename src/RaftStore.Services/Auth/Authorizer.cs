@@ -29,16 +29,13 @@ internal sealed class Authorizer(ReplicaHost host)
     public async ValueTask<Problem?> CheckNewestAsync(ServiceCallContext call, long deadlineMs) =>
         OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) ?? Check(call);
 
-    /// <summary>Records that a quorum has confirmed that this node is up to date.</summary>
-    public void NoteCaughtUp() => _hasCaughtUp = true;
-
     /// <summary>Checks that this node's auth rules are recent enough to authorize a stale read. Authentication may have been enabled while the node was down.
     /// If a restarted node's own state says that authentication is disabled, the node must catch up before it serves stale reads. A node without a leader need
     /// not catch up if it has no users or tokens, because its data was never protected.</summary>
     /// <returns>Null if this node's auth rules are recent enough; otherwise the error.</returns>
     public Problem? CheckCaughtUp()
     {
-        _hasCaughtUp = _hasCaughtUp || host.Replica?.Status.FreshAsOfMs >= 0;
+        _hasCaughtUp = _hasCaughtUp || host.Replica is { Status.FreshAsOfMs: >= 0 } or { Counters.ConfirmedReads: > 0 };
         return _hasCaughtUp || IsAloneWithoutAccounts() || Rules is { IsEnabled: true } ? null : new Problem(ProblemType.NotCaughtUp,
             "This node has had no contact with the others since it started, so it does not know who may read. Ask another node, or try again.");
     }

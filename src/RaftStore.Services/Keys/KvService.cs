@@ -61,8 +61,6 @@ internal sealed class KvService(
             {
                 return RefuseRead(unsure, constraints);
             }
-
-            permissions.NoteCaughtUp();
         }
 
         RefusalReason behind = isAhead ? await Replica.WaitForRevisionAsync(constraints.MinRevision, deadlineMs) : RefusalReason.None;

@@ -1,3 +1,4 @@
+using System.Net;
 using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv.Commands;
@@ -62,6 +63,51 @@ public sealed class ScriptedTests
 
         Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => put)).StatusCode);
     });
+
+    // Defect: the node responded that the password was wrong, so the client did not try another node.
+    [Fact]
+    public void Password_NodeDoesNotKnowTheUserYet_IsNotCalledWrong() => SimulatedCluster.Run(nodes: 3, async cluster =>
+    {
+        GrpcCaller etcd = cluster.Grpc(cluster.Leader);
+        SimulatedMachine behind = cluster.Nodes.First(node => node != cluster.Leader);
+        cluster.Isolate(behind);
+        await etcd.CallAsync(EtcdMethods.UserAdd, new AuthNameRequest { Name = "root", Password = "secret" });
+        await etcd.CallAsync(EtcdMethods.UserGrantRole, new UserGrantRoleRequest { User = "root", Role = "root" });
+        await etcd.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
+        Assert.Null(behind.Host!.Permissions.Rules!.FindUser("root"));
+
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, await GetAsync("root:secret"u8.ToArray()));
+
+        cluster.Heal();
+        await cluster.UntilAsync(async () => await GetAsync("root:secret"u8.ToArray()) == HttpStatusCode.NotFound);
+        Assert.Equal(HttpStatusCode.Unauthorized, await GetAsync("root:wrong"u8.ToArray()));
+
+        async Task<HttpStatusCode> GetAsync(byte[] credentials)
+        {
+            using HttpClient http = cluster.Http(behind);
+            http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String(credentials));
+            using HttpResponseMessage response = await http.GetAsync("/v1/kv/key");
+            return response.StatusCode;
+        }
+    });
+
+    // Defect: only a client's read counted as contact. So a node that /readyz had found ready refused watches and stale reads until later heartbeats.
+    [Fact]
+    public void StaleRead_NodeHasOnlyConfirmedARead_IsServed()
+    {
+        ServiceProfile services = new(HasMachineFaults: false, HasAccounts: false, HostileTenants: 0, Logins: 0, CompactEveryMs: 0);
+        SimulatedWorld world = Start(new FaultProfile { Services = services });
+        SimulatedMachine follower = world.Machines.First(machine => machine != world.Leader);
+        follower.Kill("killed");
+        follower.Start();
+        Assert.NotNull(follower.Host!.Permissions.CheckCaughtUp());
+
+        _ = follower.Replica!.ConfirmReadAsync(follower.NowMs + MaxWaitMs).AsTask();
+        Assert.True(world.Within(MaxWaitMs, () => follower.Replica.Counters.ConfirmedReads > 0));
+
+        Assert.Equal(-1, follower.Replica.Status.FreshAsOfMs);
+        Assert.Null(follower.Host.Permissions.CheckCaughtUp());
+    }
 
     // Defect: a watch's periodic notification followed a newer one for the whole stream, so the client's revision went back.
     [Fact]

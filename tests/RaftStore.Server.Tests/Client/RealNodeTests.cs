@@ -160,16 +160,13 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
     }
 
     [Fact]
-    public Task Calls_BlockingOnAContextThatRunsNothing_DoNotDeadlock() => Task.Factory.StartNew(
-        () =>
-        {
-            SynchronizationContext.SetSynchronizationContext(new BlockedContext());
-            using RaftStoreClient client = node.Connect();
-            client.UpdateAsync("blocking", Json.Default.Int32, n => n + 1).Wait();
-            client.Locks.AcquireAsync("blocking").Result.DisposeAsync().AsTask().Wait();
-            Assert.Single(client.FollowAsync("blocking").ToBlockingEnumerable().First());
-        },
-        CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).WaitAsync(Eventually.Deadline);
+    public Task Calls_BlockingOnAContextThatRunsNothing_DoNotDeadlock() => BlockedContext.RunAsync(() =>
+    {
+        using RaftStoreClient client = node.Connect();
+        client.UpdateAsync("blocking", Json.Default.Int32, n => n + 1).Wait();
+        client.Locks.AcquireAsync("blocking").Result.DisposeAsync().AsTask().Wait();
+        Assert.Single(client.FollowAsync("blocking").ToBlockingEnumerable().First());
+    });
 
     public sealed class Node : IAsyncLifetime
     {
@@ -199,14 +196,6 @@ public sealed partial class RealNodeTests(RealNodeTests.Node node) : IClassFixtu
         {
             await Client.DisposeAsync();
             _cluster.Dispose();
-        }
-    }
-
-    private sealed class BlockedContext : SynchronizationContext
-    {
-        public override void Post(SendOrPostCallback d, object? state)
-        {
-            // The context's only thread is waiting for the call, so this never runs.
         }
     }
 

@@ -1,5 +1,5 @@
 using RaftStore.Cluster.Tests.Chaos;
-using RaftStore.Verification;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Cluster.Tests;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using RaftStore.Cluster.Tests.Chaos;
-using RaftStore.Verification;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Cluster.Tests;
 

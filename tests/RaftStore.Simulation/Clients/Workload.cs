@@ -4,7 +4,6 @@ using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Model;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
-using RaftStore.Verification;
 
 namespace RaftStore.Simulation.Clients;
 

@@ -66,7 +66,7 @@ public sealed class ConfigurationJsonTests(SingleNode node) : IDisposable
 
             Assert.Equal("1", host.Get<IConfiguration>()["A"]);
             await host.LoggedAsync("base.json' is not a valid JSON object");
-            Assert.DoesNotContain("tsecret", host.Get<RecordedLogs>().ToString());
+            Assert.DoesNotContain("tsecret", host.Get<LineLogger>().ToString());
         }
 
         Assert.Contains("base.json' is not a valid", (await Assert.ThrowsAsync<InvalidOperationException>(() => StartAsync("no-copy"))).Message);

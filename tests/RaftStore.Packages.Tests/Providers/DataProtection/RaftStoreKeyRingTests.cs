@@ -23,7 +23,7 @@ public sealed class RaftStoreKeyRingTests(SingleNode node) : KeyRingContract
 
         IHost[] hosts = await StartTogetherAsync();
 
-        Assert.All(hosts, host => Assert.DoesNotContain("could not be loaded", host.Get<RecordedLogs>().ToString()));
+        Assert.All(hosts, host => Assert.DoesNotContain("could not be loaded", host.Get<LineLogger>().ToString()));
         Assert.Single(hosts[0].Get<IKeyManager>().GetAllKeys());
         Array.ForEach(hosts, host => host.Dispose());
     }

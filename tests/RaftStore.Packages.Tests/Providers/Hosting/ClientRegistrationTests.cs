@@ -146,7 +146,7 @@ public sealed class ClientRegistrationTests(SingleNode node)
         $"the check is {status}: {text}",
         async () => (await host.Get<HealthCheckService>().CheckHealthAsync()).Entries["raftstore"] is var entry
             && entry.Status == status && entry.Description!.Contains(text, StringComparison.Ordinal),
-        host.Get<RecordedLogs>().ToString);
+        host.Get<LineLogger>().ToString);
 
     private sealed class SpanObserver : OpenTelemetry.BaseProcessor<Activity>
     {

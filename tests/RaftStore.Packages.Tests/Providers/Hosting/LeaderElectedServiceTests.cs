@@ -107,7 +107,7 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
 
         await UntilAsync("the service runs again", () => _jobs.Count == 2);
 
-        Assert.Contains("failed. This instance resigns", host.Get<RecordedLogs>().ToString());
+        Assert.Contains("failed. This instance resigns", host.Get<LineLogger>().ToString());
         Assert.True(_jobs.Last().Term.Fence.Token > _jobs.First().Term.Fence.Token);
         Assert.False(host.Get<IHostApplicationLifetime>().ApplicationStopping.IsCancellationRequested);
     }
@@ -129,7 +129,7 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
         FakeTimeProvider time = new();
         TaskCompletionSource stuck = new();
         IHost host = await StartAsync((_, _) => stuck.Task, Forever, configure: options => options.TimeProvider = TimeProvider.System, time: time);
-        RecordedLogs logs = host.Get<RecordedLogs>();
+        LineLogger logs = host.Get<LineLogger>();
         await UntilAsync("the service runs", () => _jobs.Count == 1);
         using CancellationTokenSource shutdownTimeout = new();
 

@@ -45,7 +45,7 @@ public sealed class RestoreTests
         Assert.True(await views.MoveNextAsync());
         Assert.Equal("old", views.Current.GetString("mode"));
         Assert.True(lease.Lost.IsCancellationRequested);
-        await Eventually.HoldsAsync("the service leads again", async () => await store.GetStringAsync("term") != firstTerm, host.Get<RecordedLogs>().ToString);
+        await Eventually.HoldsAsync("the service leads again", async () => await store.GetStringAsync("term") != firstTerm, host.Get<LineLogger>().ToString);
         await Eventually.HoldsAsync("the local copy is dropped", async () => await PriceAsync() == "old");
         await host.Get<IDistributedCache>().SetStringAsync("session", "new");
         Assert.Equal(("new", "secret"), (await host.Get<IDistributedCache>().GetStringAsync("session"), protector.Unprotect(secret)));

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -18,7 +17,7 @@ internal static class TestHosts
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new());
         builder.Configuration.AddCommandLine(connectionString is null ? settings : [$"ConnectionStrings:store={connectionString}", .. settings]);
-        builder.Services.AddSingleton<RecordedLogs>().AddSingleton<ILoggerProvider>(services => services.GetRequiredService<RecordedLogs>());
+        builder.Services.AddSingleton<LineLogger>().AddSingleton<ILoggerProvider>(services => services.GetRequiredService<LineLogger>());
         return builder;
     }
 
@@ -40,9 +39,9 @@ internal static class TestHosts
     public static T Get<T>(this IHost host)
         where T : notnull => host.Services.GetRequiredService<T>();
 
-    public static Task LoggedAsync(this IHost host, string text) => LoggedAsync(host.Get<RecordedLogs>(), text);
+    public static Task LoggedAsync(this IHost host, string text) => LoggedAsync(host.Get<LineLogger>(), text);
 
-    public static Task LoggedAsync(this RecordedLogs logs, string text) =>
+    public static Task LoggedAsync(this LineLogger logs, string text) =>
         Eventually.HoldsAsync($"'{text}' is logged", () => Task.FromResult(logs.ToString().Contains(text, StringComparison.Ordinal)), logs.ToString);
 
     public static Task UntilAsync(string what, Func<bool> condition) => Eventually.HoldsAsync(what, () => Task.FromResult(condition()));
@@ -56,27 +55,5 @@ internal static class TestHosts
         TokenInfo token = await auth.MakeTokenAsync("app", ["app"]);
         await auth.SwitchAsync(isOn: true);
         return $"{cluster.ConnectionString};Token={token.Token}";
-    }
-}
-
-/// <summary>Keeps every message with its exception.</summary>
-internal sealed class RecordedLogs : ILoggerProvider, ILogger
-{
-    private readonly ConcurrentQueue<string> _lines = [];
-
-    public ILogger CreateLogger(string categoryName) => this;
-
-    public bool IsEnabled(LogLevel logLevel) => true;
-
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-        _lines.Enqueue($"{logLevel}: {formatter(state, exception)} {exception?.Message}");
-
-    public IDisposable? BeginScope<TState>(TState state)
-        where TState : notnull => null;
-
-    public override string ToString() => string.Join('\n', _lines);
-
-    public void Dispose()
-    {
     }
 }

@@ -95,7 +95,7 @@ public sealed class CertificateTests(SingleNode node) : IDisposable
             await store.PutAsync(_prefix + "k", "v");
         }
 
-        Assert.Equal(1, host.Get<RecordedLogs>().ToString().AsSpan().Count("keeps the last good version"));
+        Assert.Equal(1, host.Get<LineLogger>().ToString().AsSpan().Count("keeps the last good version"));
     }
 
     [Theory]

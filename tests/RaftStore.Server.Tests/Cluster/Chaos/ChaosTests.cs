@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
-using RaftStore.Verification;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Cluster.Tests.Chaos;
 

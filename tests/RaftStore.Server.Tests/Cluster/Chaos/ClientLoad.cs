@@ -1,5 +1,5 @@
 using System.Globalization;
-using RaftStore.Verification;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Cluster.Tests.Chaos;
 

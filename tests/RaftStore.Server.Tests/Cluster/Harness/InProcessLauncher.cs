@@ -47,7 +47,7 @@ internal sealed class InProcessLauncher : ILauncher
 
     private static async Task ServeAsync(ServerSettings settings, InProcessRun run)
     {
-        using ILoggerFactory loggers = LoggerFactory.Create(logging => logging.AddProvider(new LineLogger(run.Writer)).AddFilter(
+        using ILoggerFactory loggers = LoggerFactory.Create(logging => logging.AddProvider(new WriterLogger(run.Writer)).AddFilter(
             (category, level) => level >= LogLevel.Information && category?.StartsWith("RaftStore", StringComparison.Ordinal) == true));
         RaftStoreServer server;
         do
@@ -72,7 +72,7 @@ internal sealed class InProcessLauncher : ILauncher
         }
     }
 
-    private sealed class LineLogger(TextWriter writer) : ILoggerProvider, ILogger
+    private sealed class WriterLogger(TextWriter writer) : ILoggerProvider, ILogger
     {
         public ILogger CreateLogger(string categoryName) => this;
 

@@ -1,4 +1,6 @@
-namespace RaftStore.Verification.Tests;
+using RaftStore.Simulation.Clients;
+
+namespace RaftStore.Simulation.Tests;
 
 public sealed class AcknowledgedHistoryTests
 {

@@ -1,4 +1,4 @@
-namespace RaftStore.Verification;
+namespace RaftStore.Simulation.Clients;
 
 /// <summary>Records the responses that clients received, and checks two rules: no acknowledged write is lost, and no read returns older data than an earlier
 /// response. Every response includes the store's revision, so the order can be checked without a search. Thread-safe.</summary>

@@ -1,7 +1,7 @@
-namespace RaftStore.Providers.Tests.Support;
+namespace RaftStore.TestKit;
 
 /// <summary>The context of a UI thread that is busy with a synchronous call: nothing that is posted to it ever runs.</summary>
-internal sealed class BlockedContext : SynchronizationContext
+public sealed class BlockedContext : SynchronizationContext
 {
     /// <exception cref="TimeoutException">The action deadlocked.</exception>
     public static Task RunAsync(Action action) => Task.Factory.StartNew(
