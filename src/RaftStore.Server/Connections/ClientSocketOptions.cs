@@ -48,9 +48,18 @@ internal static class ClientSocketOptions
     /// <summary>Sets how long this request's client may stop reading.</summary>
     public static void SetStallTimeout(HttpContext context, TimeSpan timeout)
     {
-        if (context.Features.Get<IConnectionSocketFeature>() is { } connection)
+        if (context.Features.Get<IConnectionSocketFeature>() is not { } connection)
+        {
+            return;
+        }
+
+        try
         {
             SetStallTimeout(connection.Socket, timeout);
+        }
+        catch (ObjectDisposedException)
+        {
+            // The client has gone already, which the request notices when it writes.
         }
     }
 

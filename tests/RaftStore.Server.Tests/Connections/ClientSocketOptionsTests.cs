@@ -1,5 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http;
 using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Tests.Connections;
@@ -20,4 +22,18 @@ public sealed class ClientSocketOptionsTests
         Assert.NotEqual(0, (int)accepted.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive)!);
         Assert.InRange(idle + (4 * interval), 1, ClientSocketOptions.StallTimeout.TotalSeconds);
     }
+
+    // Defect: a client that left just after it had asked for a snapshot was logged as an internal error.
+    [Fact]
+    public void StallTimeout_ConnectionIsClosed_IsNoError()
+    {
+        Socket socket = new(SocketType.Stream, ProtocolType.Tcp);
+        socket.Dispose();
+        DefaultHttpContext context = new();
+        context.Features.Set<IConnectionSocketFeature>(new Connection(socket));
+
+        Assert.Null(Record.Exception(() => ClientSocketOptions.SetStallTimeout(context, TimeSpan.FromSeconds(1))));
+    }
+
+    private sealed record Connection(Socket Socket) : IConnectionSocketFeature;
 }
