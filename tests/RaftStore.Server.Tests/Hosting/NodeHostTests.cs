@@ -5,7 +5,6 @@ using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Settings;
 using RaftStore.Daemon;
 using RaftStore.Raft;
-using RaftStore.Server.Tests.Support;
 using RaftStore.Storage;
 using RaftStore.Storage.Files;
 

@@ -3,7 +3,6 @@ using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
-using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Hosting;
 

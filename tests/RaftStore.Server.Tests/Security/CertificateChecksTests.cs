@@ -2,7 +2,6 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using RaftStore.Cluster.Settings;
 using RaftStore.Cluster.Tls;
-using RaftStore.Server.Tests.Support;
 using RaftStore.Testing;
 
 namespace RaftStore.Server.Tests.Security;

@@ -4,7 +4,6 @@ using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Transport;
 

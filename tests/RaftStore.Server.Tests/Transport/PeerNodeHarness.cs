@@ -11,7 +11,6 @@ using RaftStore.Node.Handshakes;
 using RaftStore.Node.Messages;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
-using RaftStore.Server.Tests.Support;
 using RaftStore.Storage;
 
 namespace RaftStore.Server.Tests.Transport;

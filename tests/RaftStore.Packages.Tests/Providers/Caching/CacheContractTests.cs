@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Diagnostics;
 using Microsoft.Extensions.Caching.Distributed;
-using RaftStore.Providers.Tests.Support;
 
 namespace RaftStore.Providers.Tests.Caching;
 

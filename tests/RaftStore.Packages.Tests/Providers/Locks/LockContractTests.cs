@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Medallion.Threading;
-using RaftStore.Providers.Tests.Support;
 
 namespace RaftStore.Providers.Tests.Locks;
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using RaftStore.Client.Tests.Fakes;
-using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Client.Tests.Coordination;
 

@@ -1,5 +1,4 @@
 using RaftStore.Client.Tests.Fakes;
-using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Client.Tests.Transport;
 
