@@ -31,12 +31,14 @@ public sealed class NodeClockTests
     {
         NodeClock clock = new();
         clock.Factor = 10;
-        (long from, long fromSystem) = (clock.NowMs, NodeClock.SystemMs);
-        SpinWait.SpinUntil(() => NodeClock.SystemMs - fromSystem >= 50);
+        long before = NodeClock.SystemMs;
+        long from = clock.NowMs;
+        long after = NodeClock.SystemMs;
+        SpinWait.SpinUntil(() => NodeClock.SystemMs - after >= 50);
         long passed = clock.NowMs - from;
 
-        // The two clocks are read one after the other, however late this thread runs.
-        Assert.InRange(passed, 490, 10 * (NodeClock.SystemMs - fromSystem + 1));
+        // The machine's clock is read before and after each reading, so the bounds hold however late this thread runs.
+        Assert.InRange(passed, 500, 10 * (NodeClock.SystemMs - before));
     }
 
     [Theory]
