@@ -43,7 +43,6 @@ public sealed class ScriptArgumentTests : IDisposable
     [InlineData("fuzz.sh")]
     [InlineData("mutants.sh")]
     [InlineData("simulate.sh")]
-    [InlineData("precompile.sh")]
     [InlineData("native.sh")]
     [InlineData("package.sh")]
     [InlineData("integration.sh")]

@@ -20,10 +20,7 @@ public static class ServerProgram
 
     private static string Find(string project, string assembly)
     {
-        // A run of all tests names the precompiled programs, which start sooner; see Directory.Solution.targets.
-        string? precompiled = Environment.GetEnvironmentVariable("TESTED_PROGRAMS");
-        string directory = precompiled is null ? Repository.OutputOf(project) : Path.Combine(precompiled, project);
-        string path = Path.Combine(directory, assembly);
+        string path = Path.Combine(Repository.OutputOf(project), assembly);
         return File.Exists(path) ? path : throw new FileNotFoundException("A program was not built with these tests.", path);
     }
 }
