@@ -130,8 +130,8 @@ public sealed class ScriptedTests
         using var stream = etcd.Open(EtcdMethods.Watch, new WatchRequest { ProgressRequest = new() });
         Assert.Equal(latest, (await stream.ReadAsync())!.Header!.Revision);
 
-        // The watches take turns, so some notifications become due between a watch's two reads.
-        HashSet<long> waiting = [.. Enumerable.Range(1, 10)];
+        // The watches take turns. That lasts longer than the interval, so notifications are due when the last ones end their first read.
+        HashSet<long> waiting = [.. Enumerable.Range(1, 100)];
         foreach (long id in waiting)
         {
             stream.Write(new WatchRequest { CreateRequest = new() { Key = "quiet"u8.ToArray(), WatchId = id, StartRevision = 1, ProgressNotify = true } });
