@@ -13,10 +13,7 @@
 # BASE_PORT  the first of 10 ports for each cluster (21000)
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-if [[ ${1:-} == -h || ${1:-} == --help ]]; then
-  usage
-  exit 0
-fi
+answer_help "$@"
 
 readonly PERIOD=12
 cells=${1:-5} base=${BASE_PORT:-21000} native=$(native_dir "$(host_arch)")
