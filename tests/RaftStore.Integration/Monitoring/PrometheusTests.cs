@@ -41,6 +41,9 @@ public sealed class PrometheusTests(ITestOutputHelper output)
         using TestCluster cluster = new(3, "--request-timeout", "1s");
         await Programs.RunAsync([.. Programs.Kvctl, "tls", "init", Path.Combine(cluster.Directory, "certs"), .. cluster.Nodes.Select(node => node.Name)]);
         await StartAsync(cluster);
+
+        // The metrics of prefix quotas exist only while there is one.
+        await Programs.RunAsync([.. Programs.Kvctl, "quota", "set", "team/", "1MiB", "--keys", "10", "--endpoints", cluster.Nodes[0].ClientAddress]);
         using Prometheus prometheus = new(cluster);
         await prometheus.ReturnsDataAsync("count(raftstore_raft_has_leader == 1) == 3");
 
