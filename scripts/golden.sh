@@ -77,6 +77,11 @@ round() {
   call ada POST "/v1/locks/ada/job$1" '{"ttl":"1h","wait":"50ms"}'
   call ada DELETE "/v1/locks/ada/job$1?token=$token"
 
+  # A lock that stays held: by a client of etcd, which asks twice, with a waiter that has an owner. Another key with its prefix is no claim.
+  call root PUT "/v1/kv/held$1/state" value
+  call root POST '/v3/lock/lock#[1-2]' '{"name":"'"$(printf 'held%s' "$1" | base64)"'","lease":"'"$1"'2"}'
+  call root POST "/v1/locks/held$1#[1-2]" '{"ttl":"87600h","owner":"waiter","value":"dg==","detached":true}'
+
   # One idempotency key for two accounts, a cached refusal, and a session.
   call root PUT "/v1/kv/ada/order/$1" first "Idempotency-Key: order-$1"
   call ada PUT "/v1/kv/ada/order/$1" second "Idempotency-Key: order-$1"

@@ -54,7 +54,7 @@ try {
     for (let step = 1; step <= steps; step++) {
       lock.check();
       await sleep(1000); // your work
-      await lock.put("demo-job/progress", String(step));
+      await lock.put("demo-progress", String(step));
       console.log(`step ${step}`);
     }
   });

@@ -113,7 +113,7 @@ if __name__ == "__main__":
             for step in range(1, steps + 1):
                 lock.check()
                 time.sleep(1)  # your work
-                lock.put("demo-job/progress", str(step))
+                lock.put("demo-progress", str(step))
                 print("step", step, flush=True)
         print("released the lock")
     except LockLost:

@@ -26,6 +26,9 @@ public static class ErrorTypes
     /// <summary>409: somebody else holds the lock.</summary>
     public const string LockHeld = Prefix + "lock-held";
 
+    /// <summary>404: nobody holds the lock, or the caller is no longer in its queue.</summary>
+    public const string LockNotHeld = Prefix + "lock-not-held";
+
     /// <summary>409: the new member does not respond at its peer address. A retry may succeed.</summary>
     public const string MemberUnreachable = Prefix + "member-unreachable";
 

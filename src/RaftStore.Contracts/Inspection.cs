@@ -57,12 +57,10 @@ public sealed record ClusterEvent(DateTimeOffset Time, long AgeMs, string Kind, 
 public sealed record LockList(IReadOnlyList<LockQueueInfo> Locks, bool More = false);
 
 /// <summary>A lock with its holder and its waiters.</summary>
-/// <param name="Api">The API through which the lock was requested: <c>http</c> or <c>etcd</c>. Elections held by etcd clients are also listed as <c>etcd</c>
-/// locks.</param>
-/// <param name="Token">The holder's fencing token. For an <c>etcd</c> lock, the token is the create revision of the holder's key.</param>
+/// <param name="Token">The holder's fencing token, which is the create revision of its key.</param>
 /// <param name="Waiting">The number of waiters.</param>
 /// <param name="Waiters">The first 10 waiters, in order.</param>
-public sealed record LockQueueInfo(string Name, string Api, long Token, LockClaimInfo Holder, long Waiting, IReadOnlyList<LockClaimInfo> Waiters);
+public sealed record LockQueueInfo(string Name, long Token, LockClaimInfo Holder, long Waiting, IReadOnlyList<LockClaimInfo> Waiters);
 
 /// <summary>The holder of a lock, or a waiter.</summary>
 /// <param name="Owner">The owner name from the request; may be empty. For an etcd client, the owner is the value stored in the client's lock key.</param>
@@ -70,8 +68,7 @@ public sealed record LockQueueInfo(string Name, string Api, long Token, LockClai
 /// <param name="Remaining">The time until the lease expires, as a duration.</param>
 /// <param name="Account">The user or token that created the lease, named like <see cref="RevisionChanges.Author"/>.</param>
 /// <param name="AccountKind">See <see cref="RevisionChanges.AuthorKind"/>.</param>
-/// <param name="Since">When the holder got the lock, or the waiter began to wait; absent if that is unknown. For an etcd client, this is when it last wrote
-/// its lock key.</param>
+/// <param name="Since">When the caller last wrote its key, which is usually when it asked for the lock; absent if that is unknown.</param>
 public sealed record LockClaimInfo(
     string Owner,
     [property: JsonNumberHandling(JsonNumberHandling.AllowReadingFromString | JsonNumberHandling.WriteAsString)] long Lease,

@@ -34,7 +34,9 @@ public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases, bool? More = nul
 /// <param name="Owner">The caller's name. If an owner with this name already holds the lock, the request returns the existing fencing token.</param>
 /// <param name="Detached">True to get a response at once. The caller then keeps its place in the lock's queue without holding a connection open. A queued
 /// caller gets status 202 and token 0.</param>
-public sealed record AcquireLockRequest(string Ttl = "10s", string Wait = "30s", string? Owner = null, bool? Detached = null);
+/// <param name="Value">The value of the caller's key in the lock's queue, base64 in JSON. In an election, it is what etcd's observers see. The default is the
+/// owner.</param>
+public sealed record AcquireLockRequest(string Ttl = "10s", string Wait = "30s", string? Owner = null, bool? Detached = null, byte[]? Value = null);
 
 /// <summary>A lock that is held.</summary>
 /// <param name="Token">The fencing token for <c>RaftStore-Fence</c>. Each holder gets a higher token than the previous holder.</param>

@@ -5,16 +5,12 @@ using RaftStore.Client;
 namespace RaftStore.DistributedLock;
 
 /// <summary>Joins the queues of semaphores and reader-writer locks (ADR 47). Thread-safe.</summary>
-/// <remarks>A caller first takes a claim: a lock with a unique name. The claim gives the caller a lease that the client renews, and a fence. The caller's key
-/// in the queue has that lease, so releasing the claim also leaves the queue.</remarks>
+/// <remarks>A caller takes a lock with a unique name below the queue's prefix. That lock's key is the caller's key in the queue, so one write joins the queue,
+/// and gives the caller a lease that the client renews, and a fence.</remarks>
 /// <param name="scheduler">Resumes the waiters. The simulator passes its own.</param>
 /// <param name="newId">Returns a name that no other caller has. The simulator passes its own.</param>
 internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, TimeProvider clock, TaskScheduler scheduler, Func<string> newId)
 {
-    /// <summary>The most keys that joining a queue returns. With the longest names, the response stays below the 16 KiB that the store keeps for a
-    /// retry.</summary>
-    private const int MaxKeysReturned = 8;
-
     /// <summary>How long a caller that gives up waits for its key to be deleted. A slower deletion continues in the background.</summary>
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromMilliseconds(500);
 
@@ -44,15 +40,14 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
                     return null;
                 }
 
-                if (await JoinAsync(rule, waits, expiry.Token, caller).ConfigureAwait(false) is { } ticket)
+                if (await JoinAsync(rule, expiry.Token, caller).ConfigureAwait(false) is { } ticket)
                 {
                     return ticket;
                 }
             }
-            catch (RaftStoreException e) when (e.Code is RaftStoreErrorCode.FenceFailed or RaftStoreErrorCode.Compacted
-                || (e.IsTransient && !expiry.IsCancellationRequested))
+            catch (RaftStoreException e) when (e.Code == RaftStoreErrorCode.Compacted || (e.IsTransient && !expiry.IsCancellationRequested))
             {
-                // The key is gone with its claim, even if the write is still on its way.
+                // The caller has left the queue, and joins it again.
             }
 
             caller.ThrowIfCancellationRequested();
@@ -119,10 +114,11 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
         new(RaftStoreErrorCode.FenceFailed, WriteOutcome.NotApplied, "The read lock was lost during its upgrade. Dispose of it, and acquire it again.");
 
     /// <returns>Null if the caller was not admitted, and has left the queue.</returns>
-    private async Task<QueueTicket?> JoinAsync(QueueRule rule, bool waits, CancellationToken expiry, CancellationToken caller)
+    private async Task<QueueTicket?> JoinAsync(QueueRule rule, CancellationToken expiry, CancellationToken caller)
     {
-        string key = rule.KeyPrefix + newId();
-        if (await client.Locks.TryAcquireAsync(key, TimeSpan.Zero, options, caller).ConfigureAwait(false) is not { } claim)
+        string name = rule.KeyPrefix + newId();
+        ILockHandle? claim = await client.Locks.TryAcquireAsync(name, TimeSpan.Zero, options, caller).ConfigureAwait(false);
+        if (claim is null)
         {
             return null;
         }
@@ -130,13 +126,17 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
         QueueTicket? ticket = null;
         try
         {
-            // A transaction cannot count keys. But it can keep a caller that does not wait out of a lock's queue, where the key would block others.
-            TxnBuilder txn = !waits && rule.Limit == 1 ? client.Txn().IfAbsent(rule.Conflicts) : client.Txn();
-            TxnResult joined = await txn.Fenced(claim).Get(rule.Conflicts, Math.Min(rule.Limit, MaxKeysReturned))
-                .Put(key, default(ByteSequence), lease: claim.Lease).CommitAsync(caller).ConfigureAwait(false);
-            bool isAdmitted = joined.Succeeded && (await HasRoomAsync(rule, joined, caller).ConfigureAwait(false)
-                || await WaitAsync(rule, key, joined.Revision, claim, expiry, caller).ConfigureAwait(false));
-            return ticket = isAdmitted && !claim.Lost.IsCancellationRequested ? new QueueTicket(claim, joined.Revision) : null;
+            // The lock's token is the revision that created its key. All keys that existed just before are ahead of it.
+            long position = claim.Fence.Token;
+            string key = string.Create(CultureInfo.InvariantCulture, $"{name}/{claim.Lease:x}");
+            long ahead = await client.CountAsync(rule.Conflicts, new ListOptions { Revision = position - 1 }, caller).ConfigureAwait(false);
+            bool isAdmitted = ahead < rule.Limit || await WaitAsync(rule, key, position, claim, expiry, caller).ConfigureAwait(false);
+            if (isAdmitted && !claim.Lost.IsCancellationRequested)
+            {
+                ticket = new QueueTicket(claim, position);
+            }
+
+            return ticket;
         }
         finally
         {
@@ -145,14 +145,6 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
                 await LeaveAsync(claim.DisposeAsync().AsTask()).ConfigureAwait(false);
             }
         }
-    }
-
-    /// <summary>Whether a caller was admitted when it joined. All keys that existed then are ahead of it.</summary>
-    private async Task<bool> HasRoomAsync(QueueRule rule, TxnResult joined, CancellationToken caller)
-    {
-        TxnOperationResult ahead = joined.Operations[0];
-        return ahead.Entries.Count < rule.Limit && (!ahead.HasMore
-            || await client.CountAsync(rule.Conflicts, new ListOptions { Revision = joined.Revision - 1 }, caller).ConfigureAwait(false) < rule.Limit);
     }
 
     /// <returns>False if the timeout passed, or the claim or the key is lost.</returns>

@@ -9,10 +9,11 @@ namespace RaftStore.DistributedLock;
 /// <param name="KeyPrefix">The prefix of this kind's keys.</param>
 /// <param name="Conflicts">The keys that this kind waits for.</param>
 /// <remarks><code>
-/// PREFIX semaphores/NAME/ID     a holder or waiter of a semaphore
-/// PREFIX rwlocks/NAME/r/ID      a reader
-/// PREFIX rwlocks/NAME/u/ID      an upgradeable reader
-/// PREFIX rwlocks/NAME/w/ID      a writer, or an upgrade
+/// PREFIX semaphores/NAME/ID/LEASE    a holder or waiter of a semaphore
+/// PREFIX rwlocks/NAME/r/ID/LEASE     a reader
+/// PREFIX rwlocks/NAME/u/ID/LEASE     an upgradeable reader
+/// PREFIX rwlocks/NAME/w/ID/LEASE     a writer
+/// PREFIX rwlocks/NAME/w/ID           an upgrade
 /// </code></remarks>
 internal sealed record QueueRule(string Queue, string KeyPrefix, KeyRange Conflicts, int Limit)
 {

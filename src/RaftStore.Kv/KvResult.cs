@@ -36,8 +36,7 @@ public enum KvStatus : byte
     /// <summary>The lease already exists; nothing changed.</summary>
     LeaseExists = 9,
 
-    /// <summary>Another owner holds the lock; nothing changed. The name of the lock's current owner is returned as the value of the
-    /// <see cref="KvResult.Previous"/> item.</summary>
+    /// <summary>Somebody else holds the lock; nothing changed. <see cref="KvResult.Previous"/> is the holder's key, with the owner as its value.</summary>
     LockHeld = 11,
 
     /// <summary>The fencing token does not match the lock's holder; nothing changed. <see cref="KvResult.Previous"/> describes the holder, if any.</summary>

@@ -69,7 +69,7 @@ func main() {
 				return errLost
 			case <-time.After(time.Second): // your work
 			}
-			if _, err := store.Call("PUT", "/v1/kv/demo-job/progress", strconv.Itoa(step), fence); store.Is(err, "fence-failed") {
+			if _, err := store.Call("PUT", "/v1/kv/demo-progress", strconv.Itoa(step), fence); store.Is(err, "fence-failed") {
 				return errLost
 			} else if err != nil {
 				return err

@@ -2,18 +2,21 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Client;
 
-/// <summary>Elections, built on a lock and a key under the lock's lease.</summary>
+/// <summary>Elections, built on a lock. A candidate's value is in its key in the lock's queue, and the leader also writes it to the key NAME.</summary>
 internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
 {
     public async Task<ILeadership> CampaignAsync(string name, ByteSequence value, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
+        options ??= new LockOptions();
+        LockOptions candidate = new() { Ttl = options.Ttl, Owner = options.Owner, Value = value };
         while (true)
         {
-            Leadership won = new(client, await client.Locks.AcquireAsync(name, options, cancellationToken).ConfigureAwait(false));
+            ILockHandle held = await client.Locks.AcquireAsync(name, candidate, cancellationToken).ConfigureAwait(false);
+            Leadership won = new(client, held);
             bool isLeader = false;
             try
             {
-                await won.ProclaimAsync(value, cancellationToken).ConfigureAwait(false);
+                await client.PutAsync(name, value, new PutOptions { Lease = held.Lease, Fence = held.Fence }, cancellationToken).ConfigureAwait(false);
                 isLeader = !won.Lost.IsCancellationRequested;
             }
             catch (RaftStoreException e) when (e.IsTransient || e.Code == RaftStoreErrorCode.FenceFailed)
@@ -53,8 +56,11 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
 
         public CancellationToken Lost => held.Lost;
 
-        public Task ProclaimAsync(ByteSequence value, CancellationToken cancellationToken = default) =>
-            client.PutAsync(Fence.Lock, value, new PutOptions { Lease = Lease, Fence = Fence }, cancellationToken);
+        public Task ProclaimAsync(ByteSequence value, CancellationToken cancellationToken = default)
+        {
+            string claimKey = string.Create(CultureInfo.InvariantCulture, $"{Fence.Lock}/{Lease:x}");
+            return client.Txn().Fenced(Fence).Put(claimKey, value, lease: Lease).Put(Fence.Lock, value, lease: Lease).CommitAsync(cancellationToken);
+        }
 
         public Task ResignAsync() => DisposeAsync().AsTask();
 

@@ -1,7 +1,9 @@
 namespace RaftStore.Client;
 
 /// <summary>Leader elections. An election uses a lock and a key, both named after the election. The leader holds the lock and publishes a value in the key, as
-/// <c>kvctl elect</c> does.</summary>
+/// <c>kvctl elect</c> does. Candidates that use etcd's clients stand in the same queue, and etcd's observers see every leader.</summary>
+/// <remarks>A candidate needs write permission on the key <c>NAME</c> and on the prefix <c>NAME/</c>. A leader that uses etcd's client does not write the key
+/// <c>NAME</c>, so <see cref="GetLeaderAsync"/> and <see cref="ObserveAsync"/> do not see it.</remarks>
 public interface IElectionClient
 {
     /// <summary>Waits until this process is the leader. The wait continues during cluster outages. Candidates are elected first come, first served.</summary>

@@ -1,8 +1,8 @@
 namespace RaftStore.Client;
 
 /// <summary>Acquires locks. Waiters are served in order. Locks are not reentrant: a second acquisition waits for the first, even in one process.</summary>
-/// <remarks>A name has 1 to 1,024 bytes of UTF-8 and no zero byte. To acquire a lock, a caller needs write permission on the key that has the lock's
-/// name.</remarks>
+/// <remarks>A name has 1 to 1,024 bytes of UTF-8 and no zero byte. The holder and each waiter have a key <c>NAME/LEASE</c>, so a caller needs write permission
+/// on the prefix <c>NAME/</c>. etcd's clients use the same keys, and wait behind every older key with that prefix, so keep other data out of it.</remarks>
 public interface ILockClient
 {
     /// <summary>Acquires a lock, and holds it until the result is disposed of. A call that is cancelled or times out leaves the lock's queue.</summary>
@@ -26,8 +26,8 @@ public interface ILockHandle : IAsyncDisposable
     /// <summary>The id of the lock's lease. Keys attached to this lease are deleted when the lock is released or expires.</summary>
     long Lease { get; }
 
-    /// <summary>Cancelled shortly before the lock would expire, or when the handle or the client is disposed of. Unless the lease is revoked, this token is
-    /// cancelled before anybody else can get the lock. If the lock's lease is revoked, the client notices only when it next tries to renew the lease.</summary>
+    /// <summary>Cancelled shortly before the lock would expire, or when the handle or the client is disposed of. Unless somebody revokes the lease or deletes
+    /// the lock's key, this token is cancelled before anybody else can get the lock. Otherwise the client notices at its next renewal.</summary>
     CancellationToken Lost { get; }
 }
 
@@ -41,4 +41,7 @@ public sealed class LockOptions
     /// <summary>A label that operators see; at most 900 bytes of UTF-8. The lock's owner is <c>HOST:PID:RANDOM</c>, or
     /// <c>LABEL (HOST:PID:RANDOM)</c>. So two callers cannot hold the lock at the same time, even if they use the same label.</summary>
     public string? Owner { get; init; }
+
+    /// <summary>The value of the caller's key in the lock's queue; null for the owner. An election puts its candidate's value there.</summary>
+    internal ByteSequence? Value { get; init; }
 }

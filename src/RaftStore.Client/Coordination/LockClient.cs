@@ -52,7 +52,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         // Containers may share a host name and a process id, and two claims with one owner would share the lock. So the random part has 64 bits.
         string unique = $"{ClientRuntime.HostAndProcess}:{ClientRuntime.UniqueHex(16)}";
         string owner = options.Owner is { } label && label != ClientRuntime.HostAndProcess ? $"{label} ({unique})" : unique;
-        AcquireLockRequest body = new(ApiDuration.Format(options.Ttl), wait > TimeSpan.Zero ? "1s" : "0s", owner, Detached: true);
+        AcquireLockRequest body = new(ApiDuration.Format(options.Ttl), wait > TimeSpan.Zero ? "1s" : "0s", owner, Detached: true, options.Value?.ToArray());
         ApiRequest request = ApiRequest.Write(HttpMethod.Post, Target(name), "lock").WithJson(body, ApiJson.Default.AcquireLockRequest);
         return request with { IsRepeatable = true, UsesSession = true };
     }
@@ -93,7 +93,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         return held;
     }
 
-    /// <returns>The fencing token; 0 if the wait timed out or was cancelled, or the waiter's lease has ended.</returns>
+    /// <returns>The fencing token; 0 if the wait timed out or was cancelled, or the waiter's key or lease has ended.</returns>
     private async Task<long> WaitAsync(string name, HeldLease claim, TimeSpan wait, CancellationToken caller)
     {
         using CancellationTokenSource end = new(wait > RaftStoreClientOptions.MaxTime ? Timeout.InfiniteTimeSpan : wait, context.Options.TimeProvider);
@@ -107,7 +107,14 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
                 // Pause after a failure, to avoid a busy loop: some errors, such as a credential provider's, are immediate.
                 await (hasFailed ? runner.PauseAsync(any.Token) : Task.CompletedTask).ConfigureAwait(false);
                 hasFailed = false;
-                if ((await runner.RunAsync(request, any.Token).ConfigureAwait(false)).Read(ApiJson.Default.LockInfo).Token is > 0 and var token)
+                ApiResponse response = await runner.RunAsync(request, any.Token).ConfigureAwait(false);
+                if (response.Problem.Type == ErrorTypes.LockNotHeld)
+                {
+                    return 0;
+                }
+
+                long token = response.Read(ApiJson.Default.LockInfo).Token;
+                if (token > 0)
                 {
                     return token;
                 }

@@ -49,7 +49,6 @@ public sealed class ChangeArchiveReplayer
         _state.Clock.Clear();
         foreach (KvLease lease in store.Current.Table<LeasesView>().All)
         {
-            _state.Locks.Remove(lease.Id);
             _state.Leases.Renew(lease, _state.ClusterTimeMs);
             RemoveIfUnused(lease.Id);
         }
@@ -103,7 +102,7 @@ public sealed class ChangeArchiveReplayer
         BeginRevision(_state.Revision + 1);
         ArchivedChange? next = ApplyUpToTarget(changes);
 
-        // Some revisions change no key, such as those created by lock operations.
+        // Some revisions change no key, such as those that a revision bump skips.
         long end = Math.Min(next?.Revision - 1 ?? header.Revision, _target.Revision);
         _covered = Math.Max(_covered, end);
         _state.BumpRevision(header.TimeMs <= _target.TimeMs ? end : 0);

@@ -1,133 +1,194 @@
 using System.Text.Unicode;
 using RaftStore.Kv.Auth;
+using RaftStore.Kv.Locks;
+using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Acquires a lock, or joins its queue.</summary>
+/// <summary>Puts the caller's key into the queue of a lock; see <see cref="LockClaim"/>. If the caller is in the queue already, its key is written again and
+/// keeps its place.</summary>
 /// <param name="Name">The lock's name.</param>
-/// <param name="Owner">A name that the client chooses. If a claim with this non-empty owner exists, that claim is renewed with the new TTL.</param>
-/// <param name="TtlMs">How long the claim lives after each renewal of its lease, in milliseconds.</param>
-/// <param name="Ticket">A unique id of the request, above 0. <see cref="LeaveLockCommand"/> uses this id to cancel the request's claim, unless a later request
-/// by the same owner has renewed the claim.</param>
-/// <param name="Waits">True to join the queue if another owner holds the lock.</param>
-/// <param name="Exists">True to renew the owner's existing claim, and never create a new claim.</param>
-/// <remarks><see cref="KvResult.Lease"/> holds the claim's lease. The result reuses <see cref="KvResult.Version"/> for the fencing token, which is 0 while the
-/// claim waits.
+/// <param name="Owner">The owner of a new lease; see <see cref="KvLease.LockOwner"/>. If a claim has this non-empty owner, its lease is used instead.</param>
+/// <param name="TtlMs">The time to live of the claim's lease, in milliseconds. With a <see cref="Lease"/>, 0 leaves that lease as it is.</param>
+/// <param name="Waits">True to join the queue if somebody else holds the lock.</param>
+/// <remarks>A transaction could not do this in one entry, because the key contains the id of a lease that does not exist yet.
+/// <para><see cref="KvResult.Previous"/> is the claim's key without its value. <see cref="KvResult.Version"/> is reused for the fencing token, and is 0 while
+/// the claim waits.</para>
 /// <code>
-///  0  kind 12, format 1, flags (bit 0: waits, bit 1: exists), 0
+///  0  kind 12, format 1, flags (bit 0: waits, 1: must exist, 2: has a value), 0
 ///  4  u32  bytes of the name
 ///  8  i64  time to live in milliseconds
-/// 16  u32  bytes of the owner
-/// 20  i64  the ticket
-/// 28  the name and the owner, as UTF-8
+/// 16  i64  the lease
+/// 24  u32  bytes of the owner
+/// 28  u32  bytes of the value
+/// 32  the name, the owner as UTF-8, and the value
 /// </code>
 /// </remarks>
-public readonly record struct AcquireLockCommand(string Name, string Owner, long TtlMs, long Ticket, bool Waits, bool Exists = false)
-    : ICommand<AcquireLockCommand>, IKvCommand
+public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long TtlMs, bool Waits) : ICommand<AcquireLockCommand>, IKvCommand
 {
-    /// <summary>Maximum number of claims on one lock.</summary>
-    public const int MaxClaims = 10_000;
-
-    private const int HeaderBytes = 28;
+    private const byte Kind = 12;
+    private const int HeaderBytes = 32;
     private const byte WaitsFlag = 1;
-    private const byte ExistsFlag = 2;
+    private const byte MustExistFlag = 2;
+    private const byte HasValueFlag = 4;
 
-    static byte ICommand<AcquireLockCommand>.Kind => 12;
+    static byte ICommand<AcquireLockCommand>.Kind => Kind;
+
+    /// <summary>The id of the claim's lease; 0 to use the owner's lease, or else a new one.</summary>
+    public long Lease { get; init; }
+
+    /// <summary>The key's value. Null gives a new key the owner as its value, and keeps the value of an existing key.</summary>
+    public byte[]? Value { get; init; }
+
+    /// <summary>True to refuse the command with <see cref="KvStatus.KeyNotFound"/> unless the caller is in the queue already.</summary>
+    public bool MustExist { get; init; }
 
     /// <inheritdoc/>
-    public bool HasValidKeys => true;
+    public bool HasValidKeys => KvCommand.IsKeyLength(Name.Length + LockClaim.MaxSuffixBytes);
 
     /// <inheritdoc/>
-    public int ValueBytes => 0;
+    public int ValueBytes => Value?.Length ?? 0;
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()
     {
-        byte[] name = Encoding.UTF8.GetBytes(Name);
         byte[] owner = Encoding.UTF8.GetBytes(Owner);
-        byte[] command = [.. new byte[HeaderBytes], .. name, .. owner];
-        CommandLayout.WriteStart(command, 12, (byte)((Waits ? WaitsFlag : 0) | (Exists ? ExistsFlag : 0)));
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), name.Length);
+        byte[] command = [.. new byte[HeaderBytes], .. Name, .. owner, .. Value ?? []];
+        int flags = (Waits ? WaitsFlag : 0) | (MustExist ? MustExistFlag : 0) | (Value is null ? 0 : HasValueFlag);
+        CommandLayout.WriteStart(command, Kind, (byte)flags);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), Name.Length);
         BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(8), TtlMs);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(16), owner.Length);
-        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(20), Ticket);
+        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(16), Lease);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(24), owner.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(28), ValueBytes);
         return command;
     }
 
     static string? ICommand<AcquireLockCommand>.Read(ReadOnlySpan<byte> bytes, out AcquireLockCommand command)
     {
         command = default;
-        if (!LockName.TryRead(bytes, HeaderBytes, out string name, out ReadOnlySpan<byte> owner) || bytes[2] > (WaitsFlag | ExistsFlag) || !Utf8.IsValid(owner)
-            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[16..]) != owner.Length)
+        if (bytes.Length < HeaderBytes || bytes[2] > (WaitsFlag | MustExistFlag | HasValueFlag) || bytes[3] != 0)
         {
-            return FormattableString.Invariant($"{bytes.Length} bytes with flags {bytes[2]} do not claim a lock");
+            return "a lock request has no valid header";
+        }
+
+        long nameBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]);
+        long ownerBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[24..]);
+        long valueBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[28..]);
+        bool hasValue = (bytes[2] & HasValueFlag) != 0;
+        if (HeaderBytes + nameBytes + ownerBytes + valueBytes != bytes.Length || (valueBytes > 0 && !hasValue))
+        {
+            return FormattableString.Invariant($"the parts of a lock request do not add up to its {bytes.Length} bytes");
+        }
+
+        ReadOnlySpan<byte> owner = bytes.Slice(HeaderBytes + (int)nameBytes, (int)ownerBytes);
+        if (owner.Length > LockClaim.MaxTextBytes || !Utf8.IsValid(owner))
+        {
+            return "a lock request has no valid owner";
         }
 
         command = new AcquireLockCommand(
-            name,
+            bytes.Slice(HeaderBytes, (int)nameBytes).ToArray(),
             Encoding.UTF8.GetString(owner),
             TtlMs: BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]),
-            Ticket: BinaryPrimitives.ReadInt64LittleEndian(bytes[20..]),
-            Waits: (bytes[2] & WaitsFlag) != 0,
-            Exists: (bytes[2] & ExistsFlag) != 0);
-        return LockClaim.IsOwner(command.Owner) && KvLease.IsTtl(command.TtlMs) && command.Ticket >= 0
-            ? null : "a claim has a wrong owner, time to live or ticket";
+            Waits: (bytes[2] & WaitsFlag) != 0)
+        {
+            Lease = BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]),
+            Value = hasValue ? bytes[^(int)valueBytes..].ToArray() : null,
+            MustExist = (bytes[2] & MustExistFlag) != 0,
+        };
+        bool keepsTtl = command is { Lease: not 0, TtlMs: 0 };
+        return keepsTtl || KvLease.IsTtl(command.TtlMs) ? null : "a lock request has no valid time to live";
     }
 
-    /// <remarks>If the owner already has a claim, the command resets the TTL of the claim's lease. A new TTL changes when the lease's keys expire, so the
-    /// caller also needs permission to renew the lease.</remarks>
-    bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => LockClaim.IsAllowed(Name, permissions)
-        && (state is null || state.Locks.Find(Name, Owner) is not { } own || state.MayControlLease(own.Lease, permissions));
+    /// <remarks>A new TTL changes when the keys of an existing lease expire, so the caller must also be allowed to renew that lease.</remarks>
+    bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
+        permissions.MayWrite(LockClaim.RangeOf(Name)) && (state is null || state.MayControlLease(FindLease(state), permissions));
 
     KvResult ICommand<AcquireLockCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
-        LockQueue queue = state.Locks.Find(Name) ?? LockQueue.Empty;
-        if (state.Locks.Find(Name, Owner) is { } own && (own.Token > 0 || Waits))
+        long lease = FindLease(state);
+        bool isQueued = lease != 0 && state.Versions.Find(LockClaim.KeyOf(Name, lease)).Live?.Stamp.Lease == lease;
+        if (MustExist && !isQueued)
         {
-            state.Leases.Renew(state.Leases.Find(own.Lease)!, state.ClusterTimeMs, TtlMs);
-            state.Locks.Change(own with { Ticket = own.Token == 0 ? Ticket : own.Ticket > 0 ? -Ticket : 0 });
-            return Result(entry, own, TtlMs);
+            return entry.Unchanged(KvStatus.KeyNotFound);
         }
 
-        if (Exists)
+        bool mayWait = Waits && (isQueued || state.Locks.QueueLength(Name) < LockIndex.MaxQueueLength);
+        if (!mayWait && state.Locks.Holder(Name) is { } holder && holder.Lease != lease)
         {
-            return entry.Unchanged(KvStatus.LeaseNotFound);
+            return entry.Refused(KvStatus.LockHeld, holder);
         }
 
-        bool isFree = queue.Claims.IsEmpty;
-        if (!isFree && (!Waits || queue.Claims.Count >= MaxClaims))
+        if (lease == 0)
         {
-            return entry.Unchanged(KvStatus.LockHeld) with { Previous = LockName.Describe(queue.Holder) };
+            return JoinWithNewLease(entry);
         }
 
+        KvResult result = PutKey(entry, lease, isQueued);
+        if (result.Status == KvStatus.Done && TtlMs > 0)
+        {
+            state.Leases.Renew(state.Leases.Find(lease)!, state.ClusterTimeMs, TtlMs);
+        }
+
+        return result;
+    }
+
+    /// <summary>The lease that the command names, or else the lease of its owner's claim; 0 if a new lease is needed.</summary>
+    private long FindLease(KvState state)
+    {
+        if (Lease != 0)
+        {
+            return Lease;
+        }
+
+        return state.Locks.FindOwned(Name, Owner)?.Lease ?? 0;
+    }
+
+    private KvResult JoinWithNewLease(ApplyContext entry)
+    {
+        KvState state = entry.State;
         if (!state.Leases.Allow(state.Limits, state.Account))
         {
             return entry.Unchanged(KvStatus.TooManyLeases);
         }
 
-        // A lock's queue is ordered by lease id, so the new claim needs a higher lease id than the last claim in the queue. Lease ids are normally derived from
-        // the log index. The last claim's lease id can be higher than the derived id, because the store skips ids that clients have already taken.
-        long lease = Math.Max(state.AppliedIndex * GrantLeaseCommand.IdsPerEntry, queue.LastLease + 1);
-        LockClaim added = new(Name, Owner, state.Leases.FreeIdFrom(lease), Ticket, Token: 0) { SinceMs = state.Attribution.TimeMs };
-        if (!state.HasCapacityFor(added.StoredBytes + LeasesView.StoredBytesEach))
+        long lease = GrantLeaseCommand.Grant(state, id: 0, TtlMs, isSingleKey: false, lockOwner: Owner).Id;
+        KvResult result = PutKey(entry, lease, isQueued: false);
+        if (result.Status != KvStatus.Done)
         {
-            return entry.Unchanged(KvStatus.QuotaReached);
+            // A refused command must leave nothing behind.
+            state.Leases.Remove(state.Leases.Find(lease)!);
         }
 
-        if (isFree)
-        {
-            state.BeginRevision();
-            added = added with { Token = state.Revision, Ticket = -Ticket };
-        }
-
-        GrantLeaseCommand.Grant(state, added.Lease, TtlMs, isSingleKey: false);
-        state.Locks.Add(added);
-        return Result(entry, added, TtlMs);
+        return result;
     }
 
-    private static KvResult Result(ApplyContext entry, LockClaim claim, long ttlMs) =>
-        new(KvStatus.Done, entry.State.Revision, claim.Token, 0, null) { Lease = new LeaseGrant(claim.Lease, ttlMs) };
+    private KvResult PutKey(ApplyContext entry, long lease, bool isQueued)
+    {
+        KvState state = entry.State;
+        byte[] key = LockClaim.KeyOf(Name, lease);
+
+        // An ordinary key with the same name must not become the claim. Its old create revision would put it ahead of the holder.
+        KvCondition condition = isQueued ? KvCondition.None : new KvCondition(KvConditionKind.NotExists, 0);
+        byte[] value = Value ?? Encoding.UTF8.GetBytes(isQueued ? "" : Owner);
+        PutCommand put = new(key, value, condition, lease: LeaseBinding.Of(lease)) { KeepsValue = isQueued && Value is null };
+        KvResult result = put.Execute(entry);
+        if (result.Status != KvStatus.Done)
+        {
+            return result;
+        }
+
+        KeyVersion written = state.Versions.Find(key).Live!.Value;
+        bool isHolder = state.Locks.Holder(Name)!.Lease == lease;
+        return result with
+        {
+            Version = isHolder ? written.Stamp.CreateRevision : 0,
+            Previous = written.AsSpan().WithoutValue().ToItem(),
+            Lease = new LeaseGrant(lease, TtlMs > 0 ? TtlMs : state.Leases.Find(lease)!.TtlMs),
+        };
+    }
 }

@@ -1,5 +1,6 @@
 using System.Collections;
 using RaftStore.Kv.Auth;
+using RaftStore.Kv.Locks;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 
@@ -63,6 +64,20 @@ internal sealed class ApplyContext(KvState state)
     /// <param name="held">The item that failed the condition, if any. The result omits the item's value, because a client is never sent
     /// the value when a condition fails.</param>
     internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) => new(status, state.Revision, 0, 0, held?.AsSpan().WithoutValue().ToItem());
+
+    /// <summary>Builds the result of a command that is refused because of who holds a lock.</summary>
+    /// <param name="holder">Null if the lock is free. The result's item has the owner as its value, because the caller may not be allowed to read the
+    /// key.</param>
+    internal KvResult Refused(KvStatus status, LockClaim? holder)
+    {
+        if (holder is null)
+        {
+            return Unchanged(status);
+        }
+
+        byte[] owner = Encoding.UTF8.GetBytes(holder.Owner ?? "");
+        return Unchanged(status) with { Previous = new KvItem(holder.Key, owner, holder.Token, holder.ModRevision, Version: 1, holder.Lease) };
+    }
 
     /// <summary>Reads a range as it is now, or as it was at the query's revision; see <see cref="ResultSizeBudget.Read"/>.</summary>
     internal KvResult Read(in RangeQuery query)

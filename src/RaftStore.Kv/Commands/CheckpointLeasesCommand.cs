@@ -61,7 +61,8 @@ public readonly record struct CheckpointLeasesCommand(IReadOnlyList<(long Id, lo
         {
             if (state.Leases.Find(id) is { IsRenewedInMemory: true } lease)
             {
-                state.Leases.Checkpoint(lease, state.ClusterTimeMs - ageMs);
+                // An overdue lease ends at this entry's time, so the leader can still expire earlier leases while this entry is pending.
+                state.Leases.Checkpoint(lease, state.ClusterTimeMs - Math.Min(ageMs, lease.TtlMs));
             }
         }
 

@@ -17,7 +17,6 @@ internal static class CommandRegistry
         new CommandKind<RevokeLeaseCommand>(),
         new CommandKind<ExpireLeasesCommand>(),
         new CommandKind<AcquireLockCommand>(),
-        new CommandKind<LeaveLockCommand>(),
         new CommandKind<ReleaseLockCommand>(),
         new CommandKind<FencedCommand>(),
         new CommandKind<IdempotentCommand>(),

@@ -1,6 +1,6 @@
 using RaftStore.Kv.Auth;
+using RaftStore.Kv.Locks;
 using RaftStore.Kv.State;
-using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
@@ -19,7 +19,7 @@ public readonly ref struct FencedCommand : ICommand<FencedCommand>
 {
     private const int HeaderBytes = 16;
 
-    private FencedCommand(string name, long token, ReadOnlySpan<byte> inner)
+    private FencedCommand(ReadOnlySpan<byte> name, long token, ReadOnlySpan<byte> inner)
     {
         Name = name;
         Token = token;
@@ -30,7 +30,7 @@ public readonly ref struct FencedCommand : ICommand<FencedCommand>
 
     static int ICommand<FencedCommand>.Layer => 1;
 
-    private string Name { get; }
+    private ReadOnlySpan<byte> Name { get; }
 
     internal long Token { get; }
 
@@ -57,25 +57,44 @@ public readonly ref struct FencedCommand : ICommand<FencedCommand>
     static string? ICommand<FencedCommand>.Read(ReadOnlySpan<byte> bytes, out FencedCommand command)
     {
         command = default;
-        if (!LockName.TryRead(bytes, HeaderBytes, out string name, out ReadOnlySpan<byte> inner) || bytes[2] != 0)
+        if (!TryReadInner(bytes, out ReadOnlySpan<byte> inner) || bytes[2] != 0 || bytes[3] != 0)
         {
             return "a fence names no valid lock";
         }
 
-        command = new FencedCommand(name, BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]), inner);
+        command = new FencedCommand(bytes[HeaderBytes..^inner.Length], BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]), inner);
         return CommandNesting.CheckInner(bytes[0], inner) ?? (command.Token > 0 ? null : "a fence has no token");
     }
 
     bool ICommand<FencedCommand>.IsAllowed(AccountPermissions permissions, KvState? state) =>
-        LockClaim.IsAllowed(Name, permissions) && (state is not null || CommandRegistry.Find(Inner)!.IsAllowed(Inner, permissions, state));
+        permissions.MayWrite(LockClaim.RangeOf(Name)) && (state is not null || CommandRegistry.Find(Inner)!.IsAllowed(Inner, permissions, state));
 
     KvResult ICommand<FencedCommand>.Apply(ApplyContext entry)
     {
-        LockClaim? holder = entry.State.Locks.Find(Name)?.Holder;
-        return holder?.Token == Token
-            ? CommandRegistry.Find(Inner)!.Apply(Inner, entry)
-            : entry.Unchanged(KvStatus.FenceFailed) with { Previous = holder is null ? null : LockName.Describe(holder) };
+        LockClaim? holder = entry.State.Locks.Holder(Name);
+        if (holder?.Token != Token)
+        {
+            return entry.Refused(KvStatus.FenceFailed, holder);
+        }
+
+        return CommandRegistry.Find(Inner)!.Apply(Inner, entry);
     }
 
-    private static bool TryReadInner(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> inner) => LockName.TryRead(bytes, HeaderBytes, out _, out inner);
+    private static bool TryReadInner(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> inner)
+    {
+        inner = default;
+        if (bytes.Length < HeaderBytes)
+        {
+            return false;
+        }
+
+        uint nameBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]);
+        if (nameBytes > LockClaim.MaxTextBytes || nameBytes > bytes.Length - HeaderBytes)
+        {
+            return false;
+        }
+
+        inner = bytes[(HeaderBytes + (int)nameBytes)..];
+        return true;
+    }
 }

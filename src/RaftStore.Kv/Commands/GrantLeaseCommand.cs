@@ -75,10 +75,10 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
     }
 
     /// <summary>Creates a lease. <c>id</c> must be unused, or 0 to let the store choose an id.</summary>
-    internal static LeaseGrant Grant(KvState state, long id, long ttlMs, bool isSingleKey, bool isSession = false)
+    internal static LeaseGrant Grant(KvState state, long id, long ttlMs, bool isSingleKey, bool isSession = false, string? lockOwner = null)
     {
         long chosen = id != 0 ? id : state.Leases.FreeIdFrom(state.AppliedIndex * IdsPerEntry);
-        state.Leases.Add(new KvLease(chosen, ttlMs, state.ClusterTimeMs, isSingleKey) { Owner = state.Account, IsSession = isSession });
+        state.Leases.Add(new KvLease(chosen, ttlMs, state.ClusterTimeMs, isSingleKey) { Owner = state.Account, IsSession = isSession, LockOwner = lockOwner });
         return new LeaseGrant(chosen, ttlMs);
     }
 }

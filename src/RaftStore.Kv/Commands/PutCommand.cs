@@ -188,7 +188,10 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         return permissions.MayWrite(Key) && (!reveals || permissions.MayRead(Key)) && (state is null || Lease.IsAllowed(permissions, state));
     }
 
-    KvResult ICommand<PutCommand>.Apply(ApplyContext entry)
+    KvResult ICommand<PutCommand>.Apply(ApplyContext entry) => Execute(entry);
+
+    /// <summary>Executes the put, or refuses it before anything has changed. The caller has checked the permissions.</summary>
+    internal KvResult Execute(ApplyContext entry)
     {
         KvState state = entry.State;
         if (Key.Length > state.Limits.MaxKeyBytes || Value.Length > state.Limits.MaxValueBytes)

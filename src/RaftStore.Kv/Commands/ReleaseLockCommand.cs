@@ -1,25 +1,27 @@
 using RaftStore.Kv.Auth;
+using RaftStore.Kv.Locks;
 using RaftStore.Kv.State;
-using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Releases a lock and deletes the keys of the holder's lease. The next claim in the queue gets the lock.</summary>
+/// <summary>Deletes the key of a lock's holder. A lease that was granted for the lock is revoked, with all its keys. Any other lease stays, because etcd's
+/// clients use one lease for many locks.</summary>
 /// <param name="Name">The lock's name.</param>
 /// <param name="Token">The holder's token.</param>
-/// <remarks>
+/// <remarks>A plain delete would not do, because the request does not name the key, and a retry must be the same command even when the key is gone.
 /// <code>
 ///  0  kind 14, format 1, flags 0, 0
 ///  4  u32  bytes of the name
 ///  8  i64  the token
-/// 16  the name, as UTF-8
+/// 16  the name
 /// </code>
 /// </remarks>
-public readonly record struct ReleaseLockCommand(string Name, long Token) : ICommand<ReleaseLockCommand>, IKvCommand
+public readonly record struct ReleaseLockCommand(byte[] Name, long Token) : ICommand<ReleaseLockCommand>, IKvCommand
 {
+    private const byte Kind = 14;
     private const int HeaderBytes = 16;
 
-    static byte ICommand<ReleaseLockCommand>.Kind => 14;
+    static byte ICommand<ReleaseLockCommand>.Kind => Kind;
 
     /// <inheritdoc/>
     public bool HasValidKeys => true;
@@ -30,10 +32,9 @@ public readonly record struct ReleaseLockCommand(string Name, long Token) : ICom
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()
     {
-        byte[] name = Encoding.UTF8.GetBytes(Name);
-        byte[] command = [.. new byte[HeaderBytes], .. name];
-        CommandLayout.WriteStart(command, 14);
-        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), name.Length);
+        byte[] command = [.. new byte[HeaderBytes], .. Name];
+        CommandLayout.WriteStart(command, Kind);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), Name.Length);
         BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(8), Token);
         return command;
     }
@@ -45,29 +46,48 @@ public readonly record struct ReleaseLockCommand(string Name, long Token) : ICom
     static string? ICommand<ReleaseLockCommand>.Read(ReadOnlySpan<byte> bytes, out ReleaseLockCommand command)
     {
         command = default;
-        if (!LockName.TryRead(bytes, HeaderBytes, out string name, out ReadOnlySpan<byte> rest) || bytes[2] != 0 || !rest.IsEmpty)
+        if (bytes.Length < HeaderBytes || bytes[2] != 0 || bytes[3] != 0 || BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]) != bytes.Length - HeaderBytes)
         {
             return "a release names no valid lock";
         }
 
-        command = new ReleaseLockCommand(name, BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]));
+        command = new ReleaseLockCommand(bytes[HeaderBytes..].ToArray(), BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]));
         return command.Token > 0 ? null : "a release has no token";
     }
 
-    bool ICommand<ReleaseLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => LockClaim.IsAllowed(Name, permissions)
-        && (state is null || state.Locks.Find(Name)?.Holder is not { } holder || holder.Token != Token
-            || state.MayControlLease(holder.Lease, permissions));
+    bool ICommand<ReleaseLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
+    {
+        if (!permissions.MayWrite(LockClaim.RangeOf(Name)))
+        {
+            return false;
+        }
+
+        if (state?.Locks.Holder(Name) is { Owner: not null } holder && holder.Token == Token)
+        {
+            return state.MayControlLease(holder.Lease, permissions);
+        }
+
+        return true;
+    }
 
     KvResult ICommand<ReleaseLockCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
-        LockClaim? holder = state.Locks.Find(Name)?.Holder;
+        LockClaim? holder = state.Locks.Holder(Name);
         if (holder?.Token != Token)
         {
-            return entry.Unchanged(KvStatus.FenceFailed) with { Previous = holder is null ? null : LockName.Describe(holder) };
+            return entry.Refused(KvStatus.FenceFailed, holder);
         }
 
-        entry.ContinueWith(RevokeLeaseCommand.End(entry, state.Leases.Find(holder.Lease)!, hasExpired: false));
-        return entry.Unchanged(KvStatus.Done);
+        if (holder.Owner is null)
+        {
+            state.Delete(state.Versions.Find(holder.Key.Span));
+        }
+        else
+        {
+            entry.ContinueWith(RevokeLeaseCommand.End(entry, state.Leases.Find(holder.Lease)!, hasExpired: false));
+        }
+
+        return new KvResult(KvStatus.Done, state.Revision, 0, 0, null);
     }
 }

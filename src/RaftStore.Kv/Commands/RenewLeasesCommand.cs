@@ -68,7 +68,7 @@ public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLea
     private static KvResult Renew(KvState state, long id)
     {
         KvResult result = new(KvStatus.LeaseNotFound, state.Revision, 0, 0, null);
-        if (state.Leases.Find(id) is not { } lease)
+        if (state.Leases.Find(id) is not { IsRenewable: true } lease)
         {
             return result;
         }

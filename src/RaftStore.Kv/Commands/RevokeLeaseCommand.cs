@@ -59,13 +59,12 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         return new KvResult(KvStatus.Done, state.Revision, 0, lease.KeySet.Count, null);
     }
 
-    /// <summary>Removes a lease, deletes its keys in byte order, and passes its lock to the next claim. Yields after each key.</summary>
+    /// <summary>Removes a lease, and deletes its keys in byte order. Yields after each key.</summary>
     /// <param name="hasExpired">True if the lease expired, so that watch events report its keys as expired.</param>
     internal static IEnumerator End(ApplyContext entry, KvLease lease, bool hasExpired)
     {
         KvState state = entry.State;
         state.Leases.Remove(lease);
-        state.EndLockClaim(lease.Id);
         foreach (byte[] key in lease.KeySet)
         {
             KeyLookupResult held = state.Versions.Find(key);

@@ -104,7 +104,7 @@ public sealed class StateImporter : IDisposable
         VersionMetadata stamp = WithAnnex(new VersionMetadata(createRevision, modRevision, version, lease, ClusterTimeMs: 0));
         KvItemSpan item = new(keyAndValue, keyBytes, stamp);
         KeyLookupResult was = _state.Versions.Find(item.Key);
-        Require(was.Newest is null && (_checksOnly ? lease == 0 || HasLease(lease) : _state.Leases.Move(item.Key, 0, lease)),
+        Require(was.Newest is null && (_checksOnly ? lease == 0 || HasLease(lease) : _state.Reindex(item.Key, before: default, stamp)),
             "a key is repeated, or its lease does not exist");
         _state.Versions.Append(was, item.Key, _checksOnly ? [] : item.Value, stamp, isEvent: false);
         _totals.Add(item, replacedBytes: 0);

@@ -1,4 +1,5 @@
 using RaftStore.Kv.Auth;
+using RaftStore.Kv.Locks;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Tables;
@@ -19,8 +20,13 @@ public sealed class KvView
         ChangeCount = state.Versions.Events.End;
         KeyCount = state.Totals.LiveKeys;
         HasBacklog = state.HasBacklog;
-        (UsedBytes, LiveBytes, HistoryBytes) = (state.UsedBytes, state.LiveBytes, state.HistoryBytes);
-        (HasDroppedRevision, IsFull, EvictedRevision) = (state.HasDroppedRevision, state.IsFull, state.EvictedRevision);
+        Locks = state.Locks;
+        UsedBytes = state.UsedBytes;
+        LiveBytes = state.LiveBytes;
+        HistoryBytes = state.HistoryBytes;
+        HasDroppedRevision = state.HasDroppedRevision;
+        IsFull = state.IsFull;
+        EvictedRevision = state.EvictedRevision;
     }
 
     /// <summary>The revision of the store.</summary>
@@ -81,6 +87,9 @@ public sealed class KvView
 
     /// <summary>True if readers can still list the changes made at <see cref="StateSummary.DroppedRevision"/>.</summary>
     internal bool HasDroppedRevision { get; }
+
+    /// <summary>The holders of all locks, and their waiters.</summary>
+    public LockIndex Locks { get; }
 
     /// <summary>The active replicated limits.</summary>
     public KvLimits Limits => Table<SettingsView>().Limits;

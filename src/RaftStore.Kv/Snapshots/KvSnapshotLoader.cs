@@ -296,7 +296,7 @@ public sealed class KvSnapshotLoader
             return;
         }
 
-        if (!_checksOnly && !_stamp.IsTombstone && !_state!.Leases.Move(version.Key, 0, _stamp.Lease))
+        if (!_checksOnly && !_stamp.IsTombstone && !_state!.Reindex(version.Key, before: default, _stamp))
         {
             throw Invalid($"The snapshot holds a key of lease {_stamp.Lease}, which does not exist.");
         }

@@ -1,4 +1,5 @@
 using RaftStore.Kv.Auth;
+using RaftStore.Kv.Locks;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Tables;
 
@@ -70,7 +71,6 @@ internal sealed class KvState
         _settings = Tables.Get<SettingsTable>();
         _rules = Tables.Get<RulesVersionTable>();
         Leases = Tables.Get<LeaseTable>();
-        Locks = Tables.Get<LockTable>();
         Results = Tables.Get<IdempotencyTable>();
         Auth = Tables.Get<AuthTable>();
         Quotas = Tables.Get<QuotaTable>();
@@ -86,7 +86,8 @@ internal sealed class KvState
 
     internal LeaseTable Leases { get; }
 
-    internal LockTable Locks { get; }
+    /// <summary>The keys that are claims on locks.</summary>
+    internal LockIndex Locks { get; private set; } = LockIndex.Empty;
 
     /// <summary>The results of commands with an idempotency key.</summary>
     internal IdempotencyTable Results { get; }
@@ -154,7 +155,7 @@ internal sealed class KvState
 
     /// <summary>The part of <see cref="UsedBytes"/> that the store cannot free when a put needs space. History is not counted as live
     /// bytes, because the store can drop history to make room.</summary>
-    internal long LiveBytes => Tables.StoredBytes + _totals.LiveCost + Leases.ExtraBytes + Results.ExtraBytes;
+    internal long LiveBytes => Tables.StoredBytes + _totals.LiveCost + Leases.ExtraBytes + Locks.MemoryBytes + Results.ExtraBytes;
 
     /// <inheritdoc cref="Reads.KvView.IsFull"/>
     internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _freeBytesAtRefusal;
@@ -197,9 +198,9 @@ internal sealed class KvState
         return _freeBytesAtRefusal is null;
     }
 
-    /// <summary>Whether the caller may renew or revoke a lease, given the lease's keys and lock. Also returns true if the lease does not exist.</summary>
+    /// <summary>Whether the caller may renew or revoke a lease, given the lease's keys. Also returns true if the lease does not exist.</summary>
     internal bool MayControlLease(long id, AccountPermissions permissions)
-        => Leases.Find(id) is not { } lease || lease.MayBeControlledBy(Account, permissions, Locks.Find(id)?.Name);
+        => Leases.Find(id) is not { } lease || lease.MayBeControlledBy(Account, permissions);
 
     /// <summary>Starts an entry.</summary>
     internal void BeginEntry(long index, long clusterTimeMs)
@@ -243,7 +244,7 @@ internal sealed class KvState
         BeginRevision();
         VersionMetadata live = was.Live?.Stamp ?? new VersionMetadata { CreateRevision = Revision };
         KeyVersion version = Write(was, key, value, live.CreateRevision, live.Version + 1, lease);
-        KvInvariant.Check(Leases.Move(key, live.Lease, lease), "a key was put under a lease that does not exist");
+        KvInvariant.Check(Reindex(key, live, version.Stamp), "a key was put under a lease that does not exist");
         return version;
     }
 
@@ -253,18 +254,32 @@ internal sealed class KvState
     {
         BeginRevision();
         KeyVersion tombstone = Write(was, key: [], value: [], createRevision: 0, number: 0, expiredLease);
-        Leases.Move(tombstone.Key, was.Newest!.Value.Stamp.Lease, 0);
+        Reindex(tombstone.Key, was.Newest!.Value.Stamp, after: default);
     }
 
-    /// <summary>Removes a lease's lock claim, if any. If a waiter now gets the lock, the current entry's revision becomes that waiter's fencing
-    /// token.</summary>
-    internal void EndLockClaim(long lease)
+    /// <summary>Records a key's change in what follows from the keys: the key lists of the leases, and the index of the locks.</summary>
+    /// <param name="before">The key's live version before the change; the default if there was none.</param>
+    /// <param name="after">The key's live version after the change; the default if there is none.</param>
+    /// <returns>False if the new version's lease does not exist.</returns>
+    internal bool Reindex(ReadOnlySpan<byte> key, in VersionMetadata before, in VersionMetadata after)
     {
-        if (Locks.Remove(lease) is { } next)
+        if (!Leases.Move(key, before.Lease, after.Lease))
         {
-            BeginRevision();
-            Locks.Change(next with { Token = Revision, SinceMs = Attribution.TimeMs });
+            return false;
         }
+
+        if (LockClaim.IsClaim(key, before.Lease))
+        {
+            Locks = Locks.Remove(new LockClaim(key.ToArray(), before.Lease, before.CreateRevision, before.ModRevision));
+        }
+
+        if (LockClaim.IsClaim(key, after.Lease))
+        {
+            string? owner = Leases.Find(after.Lease)!.LockOwner;
+            Locks = Locks.Add(new LockClaim(key.ToArray(), after.Lease, after.CreateRevision, after.ModRevision) { Owner = owner });
+        }
+
+        return true;
     }
 
     /// <summary>Compacts history up to a revision. The revision must be above the compacted revision, and at most the current revision.</summary>

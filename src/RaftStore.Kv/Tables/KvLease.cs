@@ -32,6 +32,19 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>True if the lease was opened as a session. Unlike an ordinary lease without keys, a session cannot be revoked by other users.</summary>
     public bool IsSession { get; init; }
 
+    /// <summary>If a lock request created the lease, the owner that it named, which may be empty; otherwise null. The owner is not in the claim's key, because
+    /// the key's value belongs to an election's candidate.</summary>
+    public string? LockOwner { get; init; }
+
+    /// <summary>False if the lease was created for a lock whose key has been deleted. Its holder learns of the loss when its next renewal fails.</summary>
+    public bool IsRenewable => LockOwner is null || ClaimCount > 0;
+
+    /// <summary>How many of the lease's keys are claims on locks.</summary>
+    internal int ClaimCount { get; init; }
+
+    /// <summary>The memory of the keys and the owner, in bytes.</summary>
+    internal long VariableBytes => KeySet.Bytes + (sizeof(char) * (LockOwner?.Length ?? 0));
+
     /// <summary>True if the leader may have renewed the lease since <see cref="RenewedMs"/>, without a log entry. Such a lease cannot expire until a
     /// <see cref="Commands.CheckpointLeasesCommand"/> gives the time of its last renewal.</summary>
     public bool IsRenewedInMemory { get; internal init; }
@@ -49,12 +62,11 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>True if a lease can have this time to live.</summary>
     public static bool IsTtl(long ttlMs) => ttlMs is >= MinTtlMs and <= MaxTtlMs;
 
-    /// <summary>Whether a caller may renew or revoke the lease, or attach a key. The caller needs write permission for the lease's lock and all its keys. If
-    /// the lease is a session, the caller must also be the session's owner or root.</summary>
-    /// <param name="lockName">The lock that the lease holds or waits for; null for none.</param>
-    public bool MayBeControlledBy(long account, AccountPermissions permissions, string? lockName)
+    /// <summary>Whether a caller may renew or revoke the lease, or attach a key. The caller needs write permission for all its keys. If the lease is a
+    /// session, the caller must also be the session's owner or root.</summary>
+    public bool MayBeControlledBy(long account, AccountPermissions permissions)
     {
-        if ((IsSession && !IsOwnedBy(account) && !permissions.IsUnrestricted) || (lockName is not null && !LockClaim.IsAllowed(lockName, permissions)))
+        if (IsSession && !IsOwnedBy(account) && !permissions.IsUnrestricted)
         {
             return false;
         }

@@ -1,4 +1,6 @@
 using System.Collections.Immutable;
+using System.Text.Unicode;
+using RaftStore.Kv.Locks;
 
 namespace RaftStore.Kv.Tables;
 
@@ -19,13 +21,13 @@ internal sealed class LeaseTable : StateTable
     private LeaseExtension _leader;
     private LeasesView? _view;
     private long? _lastRestored;
-    private long _keyBytes;
+    private long _variableBytes;
 
     /// <inheritdoc/>
     internal override long StoredBytes => _leases.Count * LeasesView.StoredBytesEach;
 
-    /// <summary>The extra bytes that count towards the quota: the leases' copies of their keys, plus an overhead per lease.</summary>
-    internal long ExtraBytes => _keyBytes + (_leases.Count * 128L);
+    /// <summary>The extra bytes that count towards the quota: the leases' copies of their keys, their lock owners, and an overhead per lease.</summary>
+    internal long ExtraBytes => _variableBytes + (_leases.Count * 128L);
 
     internal int Count => _leases.Count;
 
@@ -41,7 +43,7 @@ internal sealed class LeaseTable : StateTable
     /// <inheritdoc cref="Store.KvStore.LeaseObserver"/>
     internal Action<KvLease, bool>? Observer { get; set; }
 
-    internal override TableView Freeze() => _view ??= new LeasesView(_leases, _leader, _sum) { MemoryBytes = StoredBytes + _keyBytes };
+    internal override TableView Freeze() => _view ??= new LeasesView(_leases, _leader, _sum) { MemoryBytes = StoredBytes + _variableBytes };
 
     /// <summary>The lease with that id; null if there is none.</summary>
     internal KvLease? Find(long id) => _leases.GetValueOrDefault(id);
@@ -110,7 +112,7 @@ internal sealed class LeaseTable : StateTable
     internal void Remove(KvLease lease)
     {
         _order.Remove((lease.QueuedExpiryMs, lease.Id));
-        _keyBytes -= _leases[lease.Id].KeySet.Bytes;
+        _variableBytes -= _leases[lease.Id].VariableBytes;
         _leases = _leases.Remove(lease.Id);
         if (--_countOf[lease.Owner] == 0)
         {
@@ -189,7 +191,7 @@ internal sealed class LeaseTable : StateTable
             }
             else
             {
-                Put(old with { KeySet = old.KeySet.Remove(key) });
+                Put(old with { KeySet = old.KeySet.Remove(key), ClaimCount = old.ClaimCount - (LockClaim.IsClaim(key, from) ? 1 : 0) });
             }
         }
 
@@ -203,7 +205,7 @@ internal sealed class LeaseTable : StateTable
             return false;
         }
 
-        Put(lease with { KeySet = lease.KeySet.Add(key) });
+        Put(lease with { KeySet = lease.KeySet.Add(key), ClaimCount = lease.ClaimCount + (LockClaim.IsClaim(key, to) ? 1 : 0) });
         return true;
     }
 
@@ -257,7 +259,7 @@ internal sealed class LeaseTable : StateTable
 
     private void Put(KvLease lease)
     {
-        _keyBytes += lease.KeySet.Bytes - (Find(lease.Id)?.KeySet.Bytes ?? 0);
+        _variableBytes += lease.VariableBytes - (Find(lease.Id)?.VariableBytes ?? 0);
         _leases = _leases.SetItem(lease.Id, lease);
         _view = null;
     }
@@ -269,15 +271,17 @@ internal sealed class LeaseTable : StateTable
 ///  0  i64  0, or the lease's id
 ///  8  i64  the leader's term, or the time to live in milliseconds
 /// 16  i64  cluster time of the renewal
-/// 24  i64  0; or 1 for a single-key lease, 2 for a session, else 0, plus 4 if the lease is renewed in memory
+/// 24  i64  0; or 1 for a single-key lease, 2 for a session, else 0; plus 4 if the lease is renewed in memory, and 8 if it has a lock owner
 /// 32  i64  0, or the session's highest settled sequence number
 /// 40  i64  0, or the account that granted the lease
+/// 48  the lock owner, as UTF-8
 /// </code>
 /// </remarks>
 public sealed class LeasesView : TableView
 {
     private const int RecordBytes = 48;
     private const uint InMemoryFlag = 4;
+    private const uint LockOwnerFlag = 8;
 
     private readonly ImmutableSortedDictionary<long, KvLease> _leases;
     private readonly LeaseExtension _leader;
@@ -326,16 +330,17 @@ public sealed class LeasesView : TableView
         foreach (KvLease lease in _leases.Values)
         {
             Write(record, lease.Id, lease.TtlMs, lease.RenewedMs, FlagsOf(lease), lease.SettledUpTo, lease.Owner);
-            yield return record;
+            yield return lease.LockOwner is null ? record : (byte[])[.. record, .. Encoding.UTF8.GetBytes(lease.LockOwner)];
         }
     }
 
     /// <summary>The hash of all replicated data of a lease, except for its keys, which are hashed separately.</summary>
-    internal static UInt128 HashOf(KvLease lease) =>
-        Hash128.Of(
-        [
-            unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, FlagsOf(lease), (ulong)lease.SettledUpTo, (ulong)lease.Owner,
-        ]);
+    internal static UInt128 HashOf(KvLease lease)
+    {
+        ulong lockOwner = lease.LockOwner is null ? 0 : unchecked((ulong)Hash128.Of(Encoding.UTF8.GetBytes(lease.LockOwner)));
+        return Hash128.Of(
+            [unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, FlagsOf(lease), (ulong)lease.SettledUpTo, (ulong)lease.Owner, lockOwner]);
+    }
 
     /// <summary>Reads a snapshot record, which holds either a lease or a <see cref="LeaseExtension"/>. For an extension record, <paramref name="lease"/> is set
     /// to null.</summary>
@@ -344,7 +349,7 @@ public sealed class LeasesView : TableView
     {
         leader = default;
         lease = null;
-        if (record.Length != RecordBytes)
+        if (record.Length < RecordBytes)
         {
             return false;
         }
@@ -355,6 +360,13 @@ public sealed class LeasesView : TableView
         long kind = BinaryPrimitives.ReadInt64LittleEndian(record[24..]);
         long settledUpTo = BinaryPrimitives.ReadInt64LittleEndian(record[32..]);
         long owner = BinaryPrimitives.ReadInt64LittleEndian(record[40..]);
+        ReadOnlySpan<byte> lockOwner = record[RecordBytes..];
+        bool hasLockOwner = (kind & LockOwnerFlag) != 0;
+        if (lockOwner.Length > (hasLockOwner ? LockClaim.MaxTextBytes : 0) || !Utf8.IsValid(lockOwner))
+        {
+            return false;
+        }
+
         if (id == 0)
         {
             leader = new LeaseExtension(number, renewedMs);
@@ -362,18 +374,19 @@ public sealed class LeasesView : TableView
         }
 
         bool isInMemory = (kind & InMemoryFlag) != 0;
-        kind -= isInMemory ? InMemoryFlag : 0;
+        kind &= ~(long)(InMemoryFlag | LockOwnerFlag);
         lease = new KvLease(id, number, renewedMs, kind == 1)
         {
             IsSession = kind == 2,
             IsRenewedInMemory = isInMemory,
             SettledUpTo = settledUpTo,
             Owner = owner,
+            LockOwner = hasLockOwner ? Encoding.UTF8.GetString(lockOwner) : null,
         };
         return KvLease.IsTtl(number) && renewedMs >= 0 && kind is >= 0 and <= 2 && settledUpTo >= 0 && owner >= 0;
     }
 
-    private static uint FlagsOf(KvLease lease) => lease.Kind | (lease.IsRenewedInMemory ? InMemoryFlag : 0);
+    private static uint FlagsOf(KvLease lease) => lease.Kind | (lease.IsRenewedInMemory ? InMemoryFlag : 0) | (lease.LockOwner is null ? 0 : LockOwnerFlag);
 
     private static void Write(Span<byte> record, long id, long number, long renewedMs, long kind, long settledUpTo, long owner)
     {

@@ -16,7 +16,6 @@ internal sealed class StateTableSet
         [
             new SettingsTable(),
             leases,
-            new LockTable(),
             new IdempotencyTable(leases),
             new AuthTable(),
             new LoginTable(),

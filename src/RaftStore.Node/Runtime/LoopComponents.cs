@@ -1,5 +1,6 @@
 using RaftStore.Node.Corruption;
 using RaftStore.Node.Jobs;
+using RaftStore.Node.Leases;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Membership;
 using RaftStore.Node.Reads;

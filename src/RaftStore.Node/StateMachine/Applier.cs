@@ -1,4 +1,5 @@
 using RaftStore.Kv.Tables;
+using RaftStore.Node.Leases;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Writes;
 

@@ -50,6 +50,11 @@ internal static class OutcomeMapper
     /// <summary>The error for a read whose revision was compacted before the response began.</summary>
     public static Problem Of(RevisionCompactedException lost) => new(ProblemType.Compacted, $"{lost.Message} Start again.");
 
+    /// <summary>The error for a lock request that did not get the lock.</summary>
+    /// <param name="owner">The holder's owner; null if it is unknown.</param>
+    public static Problem LockHeld(string? owner) =>
+        new(ProblemType.LockHeld, "Somebody else holds the lock. Wait for it, or try again later.") { Owner = owner };
+
     /// <summary>The error for a new request while the node is shutting down.</summary>
     public static Problem ShuttingDown() => new(ProblemType.ShuttingDown, "This node is shutting down. Ask another node.");
 
@@ -101,12 +106,9 @@ internal static class OutcomeMapper
         KvStatus.LeaseExists => new Problem(ProblemType.LeaseExists, "A lease with this id exists. Choose another id, or leave it out to get a free one."),
         KvStatus.TooManyLeases => new Problem(ProblemType.LeaseLimit,
             "You have as many leases as one client may have (setting clientLeasesMax). Locks, sessions and keys with a ttl have one each. End one first."),
-        KvStatus.LockHeld => new Problem(ProblemType.LockHeld, "Somebody else holds the lock. Wait for it, or try again later.")
-        {
-            Owner = OwnerIn(result),
-        },
+        KvStatus.LockHeld => LockHeld(OwnerIn(result)),
         KvStatus.FenceFailed => new Problem(ProblemType.FenceFailed, result.Previous is { } holder
-            ? $"The lock's token is now {holder.ModRevision}: you have lost it. Nothing was done." : "Nobody holds the lock any more. Nothing was done.")
+            ? $"The lock's token is now {holder.CreateRevision}: you have lost it. Nothing was done." : "Nobody holds the lock any more. Nothing was done.")
         {
             Owner = OwnerIn(result),
         },

@@ -27,54 +27,78 @@ internal sealed class LeaseService
 
     public LeaseService(ReplicaHost host, KvService store, Authorizer permissions)
     {
-        (_host, _store, _permissions) = (host, store, permissions);
-        _inMemory = new(host.Time, gathers: true, RenewInMemoryAsync);
-        _logged = new(host.Time, gathers: false, RenewInLogAsync);
-        _queries = new(host.Time, gathers: false, QueryAsync);
+        _host = host;
+        _store = store;
+        _permissions = permissions;
+        _inMemory = new LeaseBatcher<KvResult?>(RenewInMemoryAsync);
+        _logged = new LeaseBatcher<ChangeOutcome>(RenewInLogAsync);
+        _queries = new LeaseBatcher<long?>(QueryAsync);
     }
 
     private KvView? View => _host.StartedReplica.View;
 
-    /// <summary>Restarts a lease's time to live.</summary>
+    /// <summary>Restarts a lease's time to live. It takes at most one try in memory and one through the log.</summary>
     public async ValueTask<ChangeOutcome> RenewAsync(ServiceCallContext call, long id)
     {
-        if (_permissions.Rules is { IsEnabled: true } && (View is not { } view || CheckRenewal(call.Caller, view, id) is not null))
-        {
-            // Catch up first: this node may not yet know the lease or a newly granted permission.
-            Problem? refused = OutcomeMapper.BeforeWrite(await _host.StartedReplica.ConfirmReadAsync(_store.DeadlineOf(call)))
-                ?? (View is { } newest ? CheckRenewal(call.Caller, newest, id) : OutcomeMapper.Loading());
+        // The permission is checked here and not by the state machine, so that one batch can renew the leases of many callers.
+        Problem? refused = await AuthorizeAsync(call, id);
 
-            // If the request has an idempotency key or a fencing token, propose it even if the lease is gone. The request may be a retry, which must get its
-            // original result.
-            if (refused is not null && (refused.Type != ProblemType.LeaseNotFound || call.Guard is null))
+        // A request with an idempotency key is proposed even if the lease is gone. It may be a retry, which must get its original result.
+        if (call.Guard is not null && (refused is null || refused.Type == ProblemType.LeaseNotFound))
+        {
+            return await RenewAloneAsync(call, id);
+        }
+
+        if (refused is not null)
+        {
+            return new ChangeOutcome(default, refused);
+        }
+
+        if (CanRenewInMemory(id))
+        {
+            KvResult? renewed = await _inMemory.AddAsync(id, call.Caller.Connection);
+            if (renewed is not null)
             {
-                return new ChangeOutcome(default, refused);
+                return new ChangeOutcome(renewed.Value, Problem: null);
             }
         }
 
-        if (call.Guard is null)
-        {
-            // Permissions are checked above and not by the state machine, so that one batch can renew the leases of many callers.
-            // The node itself renews a lease when it hands a lock to its waiter.
-            (int connection, bool isUrgent) = (call.Caller.Connection, call.Caller.Account == AuthAccount.ClusterNumber);
-            bool triesMemory = !_isTooSlow && View?.Table<LeasesView>().Find(id) is { IsRenewedInMemory: true };
-            return triesMemory && await _inMemory.AddAsync(id, connection, isUrgent) is { } renewed
-                ? new ChangeOutcome(renewed, null) : await _logged.AddAsync(id, connection);
-        }
-
-        ChangeOutcome alone = await _store.WriteAsync(call with { IsRenewal = true }, new RenewLeasesCommand([id]));
-        return alone.Problem is null ? new ChangeOutcome(alone.Result.Parts[0], OutcomeMapper.OfResult(alone.Result.Parts[0])) : alone;
+        return await _logged.AddAsync(id, call.Caller.Connection);
     }
 
     /// <summary>How long a lease of a view lives without another renewal, in milliseconds.</summary>
     /// <remarks>Only the leader knows this for a lease that it renews in memory. If it does not respond, the result is the whole TTL, which the next leader
     /// would give the lease.</remarks>
-    public async Task<long> RemainingMsAsync(ServiceCallContext call, KvView view, KvLease lease) =>
-        (lease.IsRenewedInMemory ? await _queries.AddAsync(lease.Id, call.Caller.Connection) : null) ?? view.RemainingMsOf(lease);
+    public async Task<long> RemainingMsAsync(ServiceCallContext call, KvView view, KvLease lease)
+    {
+        if (!lease.IsRenewedInMemory)
+        {
+            return view.RemainingMsOf(lease);
+        }
+
+        long? atLeaderMs = await _queries.AddAsync(lease.Id, call.Caller.Connection);
+        return atLeaderMs ?? view.RemainingMsOf(lease);
+    }
 
     /// <summary>Pairs leases with their <see cref="RemainingMsAsync"/>. It asks for one batch at a time, as the enumeration reaches it.</summary>
     public IEnumerable<(KvLease Lease, Task<long> RemainingMs)> WithRemainingTime(ServiceCallContext call, KvView view, IEnumerable<KvLease> leases) =>
         leases.Chunk(RenewLeasesCommand.MaxCount).SelectMany(batch => Array.ConvertAll(batch, lease => (lease, RemainingMsAsync(call, view, lease))));
+
+    private static ChangeOutcome OutcomeOf(KvResult renewal) => new(renewal, OutcomeMapper.OfResult(renewal));
+
+    /// <returns>The result of a renewal that the leader has noted; null if the lease must be renewed through the log.</returns>
+    private static KvResult? Confirm(KvView view, long id, LeaseTime atLeader)
+    {
+        // If the times differ, the leader may have renewed an earlier lease with the same id.
+        if (view.Table<LeasesView>().Find(id) is not { IsRenewable: true } lease || lease.RenewedMs != atLeader.LoggedMs)
+        {
+            return null;
+        }
+
+        return new KvResult(KvStatus.Done, view.Revision, 0, 0, null) { Lease = new LeaseGrant(id, lease.TtlMs) };
+    }
+
+    private bool CanRenewInMemory(long id) => !_isTooSlow && View?.Table<LeasesView>().Find(id) is { IsRenewedInMemory: true, IsRenewable: true };
 
     /// <returns>For each lease, its result; null if it must be renewed through the log.</returns>
     private async Task<KvResult?[]> RenewInMemoryAsync(long[] ids)
@@ -85,36 +109,82 @@ internal sealed class LeaseService
         bool isConfirmed = await _host.StartedReplica.ConfirmReadAsync(deadlineMs) == RefusalReason.None;
         LeaseReport? report = await renewing;
         KvView? view = View;
-        _isTooSlow = _host.Clock.NowMs >= deadlineMs;
-        if (!isConfirmed || view is null || report?.Term != _host.StartedReplica.Status.Term || _host.Clock.NowMs > deadlineMs)
+        bool isLate = _host.Clock.NowMs >= deadlineMs;
+        _isTooSlow = isLate;
+        if (isLate || !isConfirmed || view is null || report?.Term != _host.StartedReplica.Status.Term)
         {
             return new KvResult?[ids.Length];
         }
 
-        // If the times differ, the leader may have renewed an earlier lease with the same id.
-        return [.. ids.Zip(report.Leases, (id, atLeader) => view.Table<LeasesView>().Find(id) is { } lease && lease.RenewedMs == atLeader.LoggedMs
-            ? new KvResult(KvStatus.Done, view.Revision, 0, 0, null) { Lease = new LeaseGrant(id, lease.TtlMs) } : (KvResult?)null)];
+        return [.. ids.Zip(report.Leases, (id, atLeader) => Confirm(view, id, atLeader))];
     }
 
     private async Task<ChangeOutcome[]> RenewInLogAsync(long[] ids)
     {
         long slowMs = _host.Clock.NowMs + LeaseReport.ResponseTimeMs;
         ChangeOutcome outcome = await _store.WriteAsync(new ServiceCallContext(Caller.Cluster, RequiredPermission.Authenticated), new RenewLeasesCommand(ids));
-        _isTooSlow &= _host.Clock.NowMs >= slowMs;
-        return outcome.Problem is not null
-            ? Array.ConvertAll(ids, _ => new ChangeOutcome(default, outcome.Problem))
-            : [.. outcome.Result.Parts.Select(part => new ChangeOutcome(part, OutcomeMapper.OfResult(part)))];
+        if (_host.Clock.NowMs < slowMs)
+        {
+            _isTooSlow = false;
+        }
+
+        if (outcome.Problem is not null)
+        {
+            return Array.ConvertAll(ids, _ => new ChangeOutcome(default, outcome.Problem));
+        }
+
+        return [.. outcome.Result.Parts.Select(OutcomeOf)];
     }
 
-    private async Task<long?[]> QueryAsync(long[] ids) =>
-        await _host.StartedReplica.AskAboutLeasesAsync(ids, renews: false, _host.Clock.NowMs + QueryTimeoutMs) is { } report
-            ? [.. report.Leases.Select(lease => (long?)lease.RemainingMs)] : new long?[ids.Length];
-
-    private Problem? CheckRenewal(in Caller caller, KvView view, long id)
+    /// <summary>Renews a lease in an entry of its own, which carries the call's idempotency key and fence.</summary>
+    private async Task<ChangeOutcome> RenewAloneAsync(ServiceCallContext call, long id)
     {
+        ChangeOutcome outcome = await _store.WriteAsync(call with { IsRenewal = true }, new RenewLeasesCommand([id]));
+        return outcome.Problem is null ? OutcomeOf(outcome.Result.Parts[0]) : outcome;
+    }
+
+    private async Task<long?[]> QueryAsync(long[] ids)
+    {
+        LeaseReport? report = await _host.StartedReplica.AskAboutLeasesAsync(ids, renews: false, _host.Clock.NowMs + QueryTimeoutMs);
+        if (report is null)
+        {
+            return new long?[ids.Length];
+        }
+
+        return [.. report.Leases.Select(lease => (long?)lease.RemainingMs)];
+    }
+
+    /// <returns>Null if the caller may renew the lease.</returns>
+    private async ValueTask<Problem?> AuthorizeAsync(ServiceCallContext call, long id)
+    {
+        if (_permissions.Rules is not { IsEnabled: true } || CheckRenewal(call.Caller, id) is null)
+        {
+            return null;
+        }
+
+        // Catch up before refusing: this node may not yet know the lease or a newly granted permission.
+        RefusalReason unsure = await _host.StartedReplica.ConfirmReadAsync(_store.DeadlineOf(call));
+        return OutcomeMapper.BeforeWrite(unsure) ?? CheckRenewal(call.Caller, id);
+    }
+
+    private Problem? CheckRenewal(in Caller caller, long id)
+    {
+        if (View is not { } view)
+        {
+            return OutcomeMapper.Loading();
+        }
+
         AccountPermissions granted = caller.PermissionsBy(view.Table<AuthView>(), _host.Time);
-        return !granted.IsAuthenticated ? Authorizer.LoginEnded()
-            : view.Table<LeasesView>().Find(id) is not { } lease ? OutcomeMapper.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
-            : lease.MayBeControlledBy(caller.Account, granted, view.Table<LocksView>().NameOf(id)) ? null : Authorizer.Refuse(isAuthenticated: true);
+        if (!granted.IsAuthenticated)
+        {
+            return Authorizer.LoginEnded();
+        }
+
+        if (view.Table<LeasesView>().Find(id) is not { } lease)
+        {
+            return OutcomeMapper.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null));
+        }
+
+        return lease.MayBeControlledBy(caller.Account, granted) ? null : Authorizer.Refuse(isAuthenticated: true);
     }
 }

@@ -1,4 +1,4 @@
-using RaftStore.Node;
+using RaftStore.Kv;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
@@ -6,199 +6,305 @@ using RaftStore.Services.Leases;
 
 namespace RaftStore.Services.Locks;
 
-/// <summary>Acquires locks on behalf of callers, and waits in a lock's queue if necessary. Thread-safe.</summary>
-internal sealed class LockService(ReplicaHost host, KvService store, LeaseService leases, Authorizer permissions)
+/// <summary>Takes locks and wins elections for the callers of both APIs (ADR 48). Thread-safe.</summary>
+/// <remarks>A retry shares its claim with the request that it repeats, which may still run on another node. One rule keeps the two from harming each other:
+/// every request writes the claim's key, and a request that gives up deletes the key only if nobody has written it since.</remarks>
+internal sealed class LockService(ReplicaHost host, KvService store, LeaseService leases, Authorizer permissions, ServerSettings settings)
 {
-    /// <summary>The wait of a detached claim ends after this many milliseconds without a leader, so that the client can retry on another node.</summary>
-    private const int MaxLeaderlessMs = 2000;
-
-    /// <summary>The pause after a failed renewal of a claim that holds its lock, in milliseconds.</summary>
+    /// <summary>The pause before a failed step is repeated, in milliseconds.</summary>
     private const int RetryMs = 250;
 
-    private readonly LockWaiters _waiters = new(host);
+    /// <summary>How long a request keeps trying to delete its key, in milliseconds. If it fails, the key ends only with its lease.</summary>
+    private const int MaxLeavingMs = 60_000;
 
-    /// <summary>Creates a claim (a place in the lock's queue) that ends only when its lease ends. The claim is created without a ticket (<c>Ticket</c> is 0),
-    /// so no <see cref="LeaveLockCommand"/> can remove it. Neither a broken connection nor a delayed duplicate of the request can release the lock.</summary>
-    /// <returns>The claim or an error. The claim's fencing token is 0 if it does not hold the lock yet.</returns>
-    public async ValueTask<(LockClaim? Claim, Problem? Problem)> ClaimDetachedAsync(ServiceCallContext call, AcquireLockCommand request, bool waits)
+    private static readonly Problem Lost = new(ProblemType.LockNotHeld, "You are no longer in this lock's queue: your key or its lease has ended. Ask again.");
+
+    private readonly LockWaiters _waiters = new(host, settings.MaxElectionTimeoutMs);
+
+    private KvView? View => host.StartedReplica.View;
+
+    /// <summary>Joins a lock's queue without waiting. The claim stays until its lease ends.</summary>
+    public async ValueTask<LockOutcome> JoinAsync(ServiceCallContext call, AcquireLockCommand request)
     {
-        ChangeOutcome asked = await store.WriteAsync(call, request with { Ticket = 0, Waits = waits });
-        return asked.Problem is { } refused
-            ? (null, refused) : (new LockClaim(request.Name, request.Owner, asked.Result.Lease!.Value.Id, Ticket: 0, asked.Result.Version), null);
+        ChangeOutcome joined = await store.WriteAsync(call, request);
+        if (joined.Problem is { } refused)
+        {
+            return LockOutcome.Refused(Explain(refused));
+        }
+
+        KvItem key = joined.Result.Previous!.Value;
+        LockClaim claim = new(key.Key, key.Lease, key.CreateRevision, key.ModRevision);
+        return new LockOutcome(claim, IsHolder: joined.Result.Version > 0) { IsRepeated = key.Version > 1 };
     }
 
-    /// <summary>Waits until the lock is granted to a claim that <see cref="ClaimDetachedAsync"/> created. This method writes nothing, and does not renew the
-    /// claim's lease.</summary>
-    /// <returns>The fencing token or an error. The token is 0 if the wait ended without the lock.</returns>
-    public async ValueTask<(long Token, Problem? Problem)> WaitForTurnAsync(
-        ServiceCallContext call, string name, long lease, TimeSpan wait, CancellationToken caller)
-    {
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, host.Stopping);
-        Task<long> waiting = _waiters.WaitAsync(name, lease, (long)wait.TotalMilliseconds, end.Token);
-        await Task.WhenAny(waiting, host.WhenLeaderIsLostAsync(MaxLeaderlessMs));
-        end.Cancel();
-        long token = await waiting;
-
-        // Check the permission after the wait, because a lagging node may have learned of a new permission in the meantime.
-        return !MayTakeLock(call.Caller, name) ? (0, permissions.Check(call) ?? Authorizer.Refuse(isAuthenticated: true))
-            : token > 0 ? (token, null)
-            : host.Stopping.IsCancellationRequested ? (0, OutcomeMapper.ShuttingDown())
-            : (0, host.StartedReplica.Status.IsLeaderless ? OutcomeMapper.OfRead(RefusalReason.NoLeader) : null);
-    }
-
-    /// <summary>Acquires a lock.</summary>
-    /// <param name="request">The lock request. This method fills in the request's <c>Ticket</c> and <c>Waits</c> properties.</param>
-    /// <param name="waitMs">How long to wait for the lock.</param>
-    /// <param name="caller">Cancelled when the caller disconnects. Cancellation removes the claim from the lock's queue.</param>
-    /// <returns>The claim that holds the lock, or the error.</returns>
-    public async ValueTask<(LockClaim? Claim, Problem? Problem)> AcquireAsync(
-        ServiceCallContext call, AcquireLockCommand request, long waitMs, CancellationToken caller)
+    /// <summary>Waits until the claim of an earlier <see cref="JoinAsync"/> holds its lock. If it does not by then, the claim keeps its place.</summary>
+    /// <param name="waitMs">The longest wait, in milliseconds.</param>
+    public async ValueTask<LockOutcome> WaitForTurnAsync(ServiceCallContext call, byte[] name, long lease, long waitMs, CancellationToken caller)
     {
         long endMs = host.Clock.NowMs + waitMs;
-
-        bool isOnce = call.Guard?.OnceKey is not null;
-        if (isOnce)
+        LockClaim? claim = FindClaim(name, lease);
+        if (claim is null || !MayTakeLock(call.Caller, name))
         {
-            // A retry with the same idempotency key gets the original result, even if the caller no longer holds or waits for the lock.
-            ChangeOutcome first = await store.WriteAsync(call, request with { Waits = waitMs > 0 });
-            if (first.Problem is { } used)
+            // This node may not know the claim or the permission yet.
+            ReadOutcome read = await store.ReadAsync(call, default);
+            if (read.Problem is { } refused)
             {
-                return (null, used);
+                return LockOutcome.Refused(refused);
             }
 
-            if (first.Result.Version > 0 && await IsOverAsync(call, request.Name, first.Result.Lease!.Value.Id))
-            {
-                return (new LockClaim(request.Name, request.Owner, first.Result.Lease!.Value.Id, request.Ticket, first.Result.Version), null);
-            }
-
-            call = call with { Guard = null };
+            claim = FindClaim(name, lease);
         }
 
-        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, host.Stopping);
-        while (true)
+        if (!MayTakeLock(call.Caller, name))
         {
-            request = request with { Ticket = NewTicket(), Waits = waitMs > 0, Exists = isOnce };
-            ChangeOutcome asked = await store.WriteAsync(call, request);
-            if (asked.Problem is { } refused)
-            {
-                return (null, isOnce && refused.Type == ProblemType.LeaseNotFound ? new Problem(ProblemType.LeaseNotFound,
-                    "The lock or queue entry that you got with this Idempotency-Key has ended. Use a new key to ask again.") : refused);
-            }
-
-            LockClaim claim = new(request.Name, request.Owner, asked.Result.Lease!.Value.Id, request.Ticket, asked.Result.Version);
-
-            // Drop the request's idempotency key and fencing token, which apply only to the write that joined the lock's queue.
-            call = call with { Guard = null };
-            if (claim.Token > 0)
-            {
-                return caller.IsCancellationRequested ? await LeaveAsync(call, claim, caller) : (claim, null);
-            }
-
-            long? waited = await WaitAsync(call, claim, request.TtlMs, endMs, end.Token);
-            if (!MayTakeLock(call.Caller, request.Name))
-            {
-                // The caller lost the permission while it waited.
-                await LeaveAsync(call, claim, new CancellationToken(canceled: true));
-                return (null, Authorizer.Refuse(isAuthenticated: true));
-            }
-
-            if (waited is { } token)
-            {
-                return token > 0 ? (claim with { Token = token }, null) : await LeaveAsync(call, claim, end.Token);
-            }
-
-            // The caller has lost its claim (its place in the lock's queue), so join the queue again. A claim is lost when its lease expires, or when another
-            // request with the same owner leaves the queue.
+            return LockOutcome.Refused(Authorizer.Refuse(isAuthenticated: true));
         }
+
+        if (claim is null)
+        {
+            return LockOutcome.Refused(Lost);
+        }
+
+        // Whoever has written the key since its creation may still delete it.
+        return await WaitAsync(call, claim with { ModRevision = claim.Token }, ttlMs: 0, endMs, caller);
+    }
+
+    /// <summary>Joins a lock's queue, and waits for the lock. A request that does not get it leaves the queue.</summary>
+    /// <param name="request">If it names no lease, the lease that it gets is renewed during the wait.</param>
+    /// <param name="waitMs">The longest wait, in milliseconds.</param>
+    /// <param name="caller">Cancelled when the caller disconnects.</param>
+    /// <returns>The claim that holds the lock, or an error.</returns>
+    public async ValueTask<LockOutcome> AcquireAsync(ServiceCallContext call, AcquireLockCommand request, long waitMs, CancellationToken caller)
+    {
+        long endMs = host.Clock.NowMs + waitMs;
+        bool isIdempotent = call.Guard?.OnceKey is not null;
+        LockOutcome outcome = await JoinAsync(call, request);
+
+        // The idempotency key and the fence apply only to the write that joined the queue.
+        call = call with { Guard = null };
+        if (isIdempotent && outcome.Claim is not null)
+        {
+            // The result may be the remembered one of an earlier request, so this request must write the key itself.
+            LockOutcome repeated = await RepeatAsync(call, outcome.Claim, request.TtlMs);
+            if (outcome.IsHolder && repeated.Problem == Lost)
+            {
+                // A retry gets the first result, even if the lock has been released since.
+                return outcome;
+            }
+
+            outcome = repeated;
+        }
+
+        while (outcome.Claim is { } claim)
+        {
+            outcome = await WaitOrLeaveAsync(call, request, outcome, endMs, caller);
+
+            // The request joins the queue again if the lease that it renews has expired during an outage, or if another request has deleted its key.
+            if (outcome.Problem != Lost || isIdempotent || (request.Lease != 0 && !WasShared(claim)))
+            {
+                break;
+            }
+
+            outcome = await JoinAsync(call, request);
+        }
+
+        return outcome;
     }
 
     /// <summary>Releases a lock.</summary>
     /// <returns>Null on success; otherwise the error.</returns>
-    public async ValueTask<Problem?> ReleaseAsync(ServiceCallContext call, string name, long token)
+    public async ValueTask<Problem?> ReleaseAsync(ServiceCallContext call, byte[] name, long token)
     {
         ChangeOutcome released = await store.WriteAsync(call, new ReleaseLockCommand(name, token));
-        return released.Problem?.Type != ProblemType.FenceFailed ? released.Problem
-            : released.Result.Previous is null ? new Problem(ProblemType.LockNotHeld, "Nobody holds this lock. It may have expired.")
-            : new Problem(ProblemType.LockHeld, $"The lock's token is not {token}. Only its holder can release it.")
-            {
-                Owner = released.Problem.Owner,
-            };
-    }
-
-    /// <summary>Reads the state that shows who holds a lock, and who waits for it.</summary>
-    public ValueTask<ReadOutcome> ReadAsync(ServiceCallContext call, bool isStale) => store.ReadAsync(call, new ReadConstraints(isStale));
-
-    private long NewTicket()
-    {
-        Span<byte> bytes = stackalloc byte[sizeof(long)];
-        host.FillRandom(bytes);
-        return (BitConverter.ToInt64(bytes) & long.MaxValue) | 1;
-    }
-
-    private async ValueTask<bool> IsOverAsync(ServiceCallContext call, string name, long lease) =>
-        await store.ReadAsync(call, default) is { View: { } view, Problem: null } && view.Table<LocksView>().Find(name, lease) is null;
-
-    private Problem Held(string name) => new(ProblemType.LockHeld, "Somebody else holds the lock. Wait for it, or try again later.")
-    {
-        Owner = host.StartedReplica.View?.Table<LocksView>().Holder(name)?.Owner,
-    };
-
-    /// <summary>Leaves the queue after a wait has ended.</summary>
-    /// <returns>The claim if the lock was acquired just as the wait ended; otherwise an error.</returns>
-    private async ValueTask<(LockClaim? Claim, Problem? Problem)> LeaveAsync(ServiceCallContext call, LockClaim claim, CancellationToken end)
-    {
-        // Leave the queue even if the caller no longer has permission for the lock.
-        ChangeOutcome left = await store.WriteAsync(
-            call with { Caller = Caller.Cluster }, new LeaveLockCommand(claim.Lease, claim.Ticket, Releases: end.IsCancellationRequested));
-        if (left.Problem is not null)
+        if (released.Problem?.Type != ProblemType.FenceFailed)
         {
-            return (null, new Problem(ProblemType.Timeout,
+            return released.Problem;
+        }
+
+        if (released.Result.Previous is null)
+        {
+            return new Problem(ProblemType.LockNotHeld, "Nobody holds this lock. It may have expired.");
+        }
+
+        return new Problem(ProblemType.LockHeld, $"The lock's token is not {token}. Only its holder can release it.") { Owner = released.Problem.Owner };
+    }
+
+    private static Problem Explain(Problem refused)
+    {
+        if (refused.Type == ProblemType.KeyNotFound)
+        {
+            return Lost;
+        }
+
+        if (refused.Type == ProblemType.ConditionFailed)
+        {
+            return refused with { Detail = "The key NAME/LEASE of this request exists, but does not have that lease. Delete it, or use another lease." };
+        }
+
+        return refused;
+    }
+
+    private async Task<LockOutcome> WaitOrLeaveAsync(
+        ServiceCallContext call, AcquireLockCommand request, LockOutcome joined, long endMs, CancellationToken caller)
+    {
+        LockClaim claim = joined.Claim!;
+        if (joined.IsHolder && (joined.IsRepeated || !caller.IsCancellationRequested))
+        {
+            // A repeated request never releases the lock, because the earlier one may have returned it.
+            return joined;
+        }
+
+        LockOutcome waited = await WaitAsync(call, claim, request.TtlMs, endMs, caller);
+        if (waited.IsHolder || waited.Problem == Lost)
+        {
+            return waited;
+        }
+
+        ServiceCallContext cleanup = call with { Audit = null };
+        bool revokes = request.Lease == 0;
+        if (!await TryLeaveAsync(cleanup, claim, revokes))
+        {
+            _ = KeepLeavingAsync(cleanup, claim, revokes);
+            return LockOutcome.Refused(waited.Problem ?? new Problem(ProblemType.Timeout,
                 "The wait is over, but the cluster did not confirm that you have left the queue. You may still get the lock until your ttl expires."));
         }
 
-        return left.Result.Version > 0 ? (claim with { Token = left.Result.Version }, null)
-            : (null, host.Stopping.IsCancellationRequested ? OutcomeMapper.ShuttingDown() : Held(claim.Name));
+        return LockOutcome.Refused(waited.Problem ?? OutcomeMapper.LockHeld(View?.Locks.Holder(request.Name)?.Owner));
     }
 
-    /// <summary>Waits until a claim holds its lock, and renews the claim's lease meanwhile.</summary>
-    /// <returns>The fencing token, or 0 on timeout or cancellation. Null if the lock request must be proposed again, because its claim was lost or may be
-    /// shared with another request.</returns>
-    private async Task<long?> WaitAsync(ServiceCallContext call, LockClaim claim, long ttlMs, long endMs, CancellationToken end)
+    /// <summary>Waits until a claim holds its lock.</summary>
+    /// <param name="claim">The claim as this request wrote it.</param>
+    /// <param name="ttlMs">The TTL of a lease that this request must renew meanwhile; 0 if the client renews it.</param>
+    /// <returns>After a timeout or a cancellation, the claim that still waits.</returns>
+    private async Task<LockOutcome> WaitAsync(ServiceCallContext call, LockClaim claim, long ttlMs, long endMs, CancellationToken caller)
     {
-        long token = 0;
-        for (long renewMs = host.Clock.NowMs + (ttlMs / 3); !end.IsCancellationRequested && host.Clock.NowMs < endMs;)
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, host.Stopping);
+        while (!end.IsCancellationRequested)
         {
-            if (token > 0 || host.Clock.NowMs >= renewMs)
+            long leftMs = endMs - host.Clock.NowMs;
+            bool isWoken = await _waiters.WaitAsync(claim, ttlMs > 0 ? Math.Min(leftMs, ttlMs / 3) : leftMs, end.Token);
+            if (end.IsCancellationRequested || (!isWoken && host.Clock.NowMs >= endMs))
             {
-                // A renewal also brings this node up to date, which may not know yet that the claim has ended. Also renew when the lock is acquired, so
-                // that the holder starts with a full TTL.
-                ChangeOutcome renewed = await leases.RenewAsync(call with { Caller = Caller.Cluster }, claim.Lease);
-
-                // Also check that the caller is still in the lock's queue: if the lease has keys attached, the lease outlives the claim.
-                bool isClaimGone = renewed.Problem is null && host.StartedReplica.View?.Table<LocksView>().Find(claim.Name, claim.Lease) is null;
-                if (isClaimGone || renewed.Problem?.Type == ProblemType.LeaseNotFound)
-                {
-                    return null;
-                }
-
-                if (renewed.Problem is null && token > 0)
-                {
-                    // Requests with the same owner share one place in the lock's queue, so cancelling another such request could release the lock. Returning
-                    // null makes AcquireAsync propose this request again. After the second proposal, no other request can remove the claim.
-                    return claim.Owner.Length > 0 ? null : token;
-                }
-
-                renewMs = host.Clock.NowMs + (ttlMs / 3);
-                await host.DelayAsync(token > 0 ? RetryMs : 0, end).SuppressThrowing();
+                break;
             }
 
-            token = await _waiters.WaitAsync(claim.Name, claim.Lease, Math.Min(renewMs, endMs) - host.Clock.NowMs, end);
+            LockOutcome turn = await CheckTurnAsync(call, claim, ttlMs);
+            if (turn.IsHolder && !caller.IsCancellationRequested)
+            {
+                return turn;
+            }
+
+            // A client that renews its own lease can try another node. Otherwise nobody would keep the claim alive, so this request outlasts an outage.
+            if (turn.Problem is { } problem && (ttlMs == 0 || problem == Lost || problem.Type == ProblemType.Forbidden || host.Clock.NowMs >= endMs))
+            {
+                return turn;
+            }
+
+            if (isWoken)
+            {
+                await host.DelayAsync(RetryMs, end.Token).SuppressThrowing();
+            }
         }
 
-        return 0;
+        return host.Stopping.IsCancellationRequested ? LockOutcome.Refused(OutcomeMapper.ShuttingDown()) : new LockOutcome(claim, IsHolder: false);
+    }
+
+    /// <summary>Finds out whether a claim holds its lock. This node may be behind, so it catches up first, with a renewal or a read. The renewal also gives
+    /// a new holder its whole TTL.</summary>
+    private async Task<LockOutcome> CheckTurnAsync(ServiceCallContext call, LockClaim claim, long ttlMs)
+    {
+        if (await CatchUpAsync(call, claim, renews: ttlMs > 0) is { } unsure)
+        {
+            return LockOutcome.Refused(unsure.Type == ProblemType.LeaseNotFound ? Lost : unsure);
+        }
+
+        if (View is not { } view)
+        {
+            return LockOutcome.Refused(OutcomeMapper.Loading());
+        }
+
+        if (!MayTakeLock(call.Caller, claim.Name.Span))
+        {
+            return LockOutcome.Refused(Authorizer.Refuse(isAuthenticated: true));
+        }
+
+        if (view.Locks.Find(claim) is not { } current)
+        {
+            return LockOutcome.Refused(Lost);
+        }
+
+        bool isHolder = view.Locks.Holder(claim.Name.Span) == current;
+        if (isHolder && current.ModRevision != claim.ModRevision)
+        {
+            // Another request wrote the key last, and would delete it if it gave up now.
+            return await RepeatAsync(call, claim, ttlMs);
+        }
+
+        return new LockOutcome(claim, isHolder);
+    }
+
+    private async Task<Problem?> CatchUpAsync(ServiceCallContext call, LockClaim claim, bool renews)
+    {
+        ServiceCallContext own = call with { Caller = Caller.Cluster, Audit = null };
+        if (renews)
+        {
+            ChangeOutcome renewed = await leases.RenewAsync(own, claim.Lease);
+            return renewed.Problem;
+        }
+
+        ReadOutcome read = await store.ReadAsync(own, default);
+        return read.Problem;
+    }
+
+    /// <summary>Writes the key of an existing claim again, so that no earlier request can delete it.</summary>
+    private ValueTask<LockOutcome> RepeatAsync(ServiceCallContext call, LockClaim claim, long ttlMs) =>
+        JoinAsync(call, new AcquireLockCommand(claim.Name.ToArray(), Owner: "", ttlMs, Waits: true) { Lease = claim.Lease, MustExist = true });
+
+    /// <summary>Deletes a claim's key, unless another request has written it since.</summary>
+    /// <param name="revokes">True to revoke the claim's lease too.</param>
+    /// <returns>False if the cluster did not respond.</returns>
+    private async Task<bool> TryLeaveAsync(ServiceCallContext call, LockClaim claim, bool revokes)
+    {
+        // The key must go even if the caller has lost its permission. The lease may have other keys, so its revocation needs the caller's permission.
+        KvCondition isUnchanged = new(KvConditionKind.ModRevisionIs, claim.ModRevision);
+        ChangeOutcome left = await store.WriteAsync(call with { Caller = Caller.Cluster }, new DeleteCommand(claim.Key.Span, isUnchanged));
+        if (left.Problem is not null)
+        {
+            return left.Problem.Type == ProblemType.ConditionFailed;
+        }
+
+        if (revokes)
+        {
+            await store.WriteAsync(call, new RevokeLeaseCommand(claim.Lease));
+        }
+
+        return true;
+    }
+
+    private async Task KeepLeavingAsync(ServiceCallContext call, LockClaim claim, bool revokes)
+    {
+        long endMs = host.Clock.NowMs + MaxLeavingMs;
+        while (host.Clock.NowMs < endMs && !host.Stopping.IsCancellationRequested)
+        {
+            await host.DelayAsync(RetryMs, host.Stopping).SuppressThrowing();
+            if (await TryLeaveAsync(call, claim, revokes))
+            {
+                return;
+            }
+        }
+    }
+
+    private LockClaim? FindClaim(byte[] name, long lease) => View?.Locks.Queue(name).FirstOrDefault(claim => claim.Lease == lease);
+
+    /// <summary>True if another request had written a claim's key before it was deleted. Most likely, that request has given up.</summary>
+    private bool WasShared(LockClaim claim)
+    {
+        using KvReader? reader = host.StartedReplica.OpenReader();
+        long deletedRevision = reader?.DeletedRevision(claim.Key.Span, reader.View.Revision) ?? 0;
+        return deletedRevision > 0 && reader!.TryGet(claim.Key.Span, deletedRevision - 1, out KvItem last) && last.ModRevision != claim.ModRevision;
     }
 
     /// <summary>Whether a caller may hold a lock, according to this node's newest auth rules.</summary>
-    private bool MayTakeLock(Caller caller, string name) => permissions.Rules is not { IsEnabled: true } rules
-        || KvCommand.IsAllowed(new ReleaseLockCommand(name, 1).Encode().Span, rules.PermissionsOf(caller.Account));
+    private bool MayTakeLock(Caller caller, ReadOnlySpan<byte> name) =>
+        permissions.Rules is not { IsEnabled: true } rules || rules.PermissionsOf(caller.Account).MayWrite(LockClaim.RangeOf(name));
 }

@@ -1,62 +1,66 @@
 namespace RaftStore.Services.Locks;
 
-/// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock. All requests share one wait on the replica, so a write
-/// wakes one task, however many requests wait. Thread-safe.</summary>
-internal sealed class LockWaiters(ReplicaHost host)
+/// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock, or deletes the claim. All requests share one wait on the
+/// replica, so a write wakes one task, however many requests wait. Thread-safe.</summary>
+/// <param name="maxStalenessMs">All requests are woken while the node's state may be older than this many milliseconds, as they could miss their turn.</param>
+internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
 {
     private readonly Lock _gate = new();
     private readonly HashSet<Waiter> _waiting = [];
-    private LocksView? _seen;
+    private LockIndex? _seen;
     private bool _isFollowing;
 
-    private LocksView? Locks => host.StartedReplica.View?.Table<LocksView>();
-
-    /// <summary>Waits until a lease's claim holds its lock. The claim need not be applied on this node yet.</summary>
+    /// <summary>Waits until a claim holds its lock or is gone, or until this node has fallen behind.</summary>
     /// <param name="waitMs">The longest wait, in milliseconds on the node's clock. A timer has a limit, so a wait of more than 24 days ends early.</param>
-    /// <returns>The fencing token; 0 if the wait has timed out or was cancelled.</returns>
-    public async Task<long> WaitAsync(string name, long lease, long waitMs, CancellationToken cancellationToken)
+    /// <returns>False if the wait has timed out or was cancelled.</returns>
+    public async Task<bool> WaitAsync(LockClaim claim, long waitMs, CancellationToken cancellationToken)
     {
-        Waiter waiter = new(name, lease);
+        Waiter waiter = new(claim);
         lock (_gate)
         {
-            if (waiter.TryWake(Locks))
+            if (host.StartedReplica.View is { } view && waiter.TryWake(view))
             {
-                return waiter.Token;
+                return true;
             }
 
             _waiting.Add(waiter);
-            _ = _isFollowing ? null : FollowAsync();
-            _isFollowing = true;
+            if (!_isFollowing)
+            {
+                _isFollowing = true;
+                _ = FollowAsync();
+            }
         }
 
         TimeSpan wait = TimeSpan.FromMilliseconds(Math.Clamp(Math.Ceiling(waitMs / host.Clock.Factor), 0, int.MaxValue));
         using ITimer timeout = host.Time.CreateTimer(Waiter.GiveUp, waiter, wait, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Waiter.GiveUp, waiter);
-        await waiter.Task;
+        bool isWoken = await waiter.Task;
         lock (_gate)
         {
             _waiting.Remove(waiter);
-            return waiter.Token;
         }
+
+        return isWoken;
     }
 
     private async Task FollowAsync()
     {
         // The caller holds the lock.
         await Task.Yield();
-        await host.StartedReplica.WaitUntilAsync(WakeHolders);
+        TimeSpan interval = TimeSpan.FromMilliseconds(maxStalenessMs / 2);
+        using ITimer checking = host.Time.CreateTimer(_ => WakeAllIfStale(), state: null, interval, interval);
+        await host.StartedReplica.WaitUntilAsync(WakeDecided);
     }
 
     /// <returns>True if no request waits any more.</returns>
-    private bool WakeHolders()
+    private bool WakeDecided()
     {
         lock (_gate)
         {
-            LocksView? locks = Locks;
-            if (locks != _seen)
+            if (host.StartedReplica.View is { } view && view.Locks != _seen)
             {
-                _seen = locks;
-                _waiting.RemoveWhere(waiter => waiter.TryWake(_seen));
+                _seen = view.Locks;
+                _waiting.RemoveWhere(waiter => waiter.TryWake(view));
             }
 
             _isFollowing = _waiting.Count > 0;
@@ -64,12 +68,28 @@ internal sealed class LockWaiters(ReplicaHost host)
         }
     }
 
-    private sealed class Waiter(string name, long lease) : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+    private void WakeAllIfStale()
     {
-        public long Token { get; private set; }
+        if (host.Clock.NowMs - host.StartedReplica.Status.FreshAsOfMs <= maxStalenessMs)
+        {
+            return;
+        }
 
-        public static void GiveUp(object? waiter) => ((Waiter)waiter!).TrySetResult();
+        lock (_gate)
+        {
+            _waiting.RemoveWhere(waiter => waiter.TrySetResult(true));
+        }
+    }
 
-        public bool TryWake(LocksView? locks) => (Token = locks?.Find(name, lease)?.Token ?? 0) > 0 && TrySetResult();
+    private sealed class Waiter(LockClaim claim) : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public static void GiveUp(object? waiter) => ((Waiter)waiter!).TrySetResult(false);
+
+        public bool TryWake(KvView view)
+        {
+            LockClaim? current = view.Locks.Find(claim);
+            bool isDecided = current is null ? view.Revision >= claim.Token : current == view.Locks.Holder(claim.Name.Span);
+            return isDecided && TrySetResult(true);
+        }
     }
 }

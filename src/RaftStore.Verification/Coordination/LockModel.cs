@@ -2,7 +2,7 @@ using static System.FormattableString;
 
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>Checks that a lock's tokens only increase, that its holders never overlap, and that no fenced write is applied after a later grant. Each
+/// <summary>Checks that a lock's tokens only increase, that its holders never overlap, and that no fenced write is applied after one with a higher token. Each
 /// acquisition of the lock is also checked as a lease.</summary>
 /// <remarks>Grants with an unknown outcome are left out. Omitting a grant is safe, because the rules hold for any two lock holders, even if another client held
 /// the lock in between.</remarks>
@@ -13,26 +13,52 @@ public static class LockModel
     public static IEnumerable<RuleViolation> Check(IEnumerable<Lifetime> holds)
     {
         Lifetime[] byToken = [.. holds.OrderByDescending(TokenOf)];
-        ILookup<long, long> revisions = byToken.SelectMany(AppliedWrites).ToLookup(write => write.Token, write => write.Revision);
+        Dictionary<long, RuleViolation> lateWrites = FindLateWrites(byToken.SelectMany(AppliedWrites));
 
-        // Among the grants with a higher fencing token than the current holder's, Next is the one with the lowest token, and First is the one that was
+        // Among the grants with a higher fencing token than the current holder's, next is the one with the lowest token, and first is the one that was
         // acknowledged earliest.
-        (CoordinationCall Next, CoordinationCall First)? later = null;
+        CoordinationCall? next = null;
+        CoordinationCall? first = null;
         foreach (Lifetime hold in byToken)
         {
-            RuleViolation? violation = later is var (next, first) ? Compare(hold, revisions[TokenOf(hold)].DefaultIfEmpty().Max(), next, first) : null;
-            if ((violation ?? LeaseModel.Check(hold, SubjectOf(hold))) is { } found)
+            RuleViolation? violation = next is null ? null : Compare(hold, next, first!);
+            violation ??= lateWrites.GetValueOrDefault(TokenOf(hold)) ?? LeaseModel.Check(hold, SubjectOf(TokenOf(hold)));
+            if (violation is not null)
             {
-                yield return found;
+                yield return violation;
             }
 
-            later = (hold.Grant, later?.First.CompletedUs < hold.Grant.CompletedUs ? later.Value.First : hold.Grant);
+            next = hold.Grant;
+            if (first is null || hold.Grant.CompletedUs <= first.CompletedUs)
+            {
+                first = hold.Grant;
+            }
         }
     }
 
-    private static RuleViolation? Compare(Lifetime hold, long lastWriteRevision, CoordinationCall next, CoordinationCall first)
+    /// <summary>Finds the tokens that wrote after a higher token. Revisions order the writes without a clock.</summary>
+    private static Dictionary<long, RuleViolation> FindLateWrites(IEnumerable<(long Token, long Revision)> writes)
     {
-        string subject = SubjectOf(hold);
+        Dictionary<long, RuleViolation> late = [];
+        (long Token, long Revision) highest = default;
+        foreach ((long Token, long Revision) write in writes.OrderBy(write => write.Revision))
+        {
+            if (write.Token >= highest.Token)
+            {
+                highest = write;
+                continue;
+            }
+
+            late.TryAdd(write.Token, new RuleViolation(SubjectOf(write.Token), "wrote after a later holder",
+                Invariant($"it wrote revision {write.Revision}, but token {highest.Token} wrote revision {highest.Revision}")));
+        }
+
+        return late;
+    }
+
+    private static RuleViolation? Compare(Lifetime hold, CoordinationCall next, CoordinationCall first)
+    {
+        string subject = SubjectOf(TokenOf(hold));
         if (next.Revision == TokenOf(hold))
         {
             return new RuleViolation(subject, "was granted twice", $"by {hold.Grant} and by {next}");
@@ -41,13 +67,6 @@ public static class LockModel
         if (first.CompletedUs < hold.Grant.SentUs)
         {
             return new RuleViolation(subject, "came after a higher one", Invariant($"{first} got token {first.Revision} before {hold.Grant}"));
-        }
-
-        // A fencing token is the revision at which the lock was granted, so writes and grants can be ordered without a clock.
-        if (lastWriteRevision >= next.Revision)
-        {
-            return new RuleViolation(subject, "wrote after a later grant",
-                Invariant($"it wrote revision {lastWriteRevision}, but {next} got token {next.Revision}"));
         }
 
         long heldUntilUs = Math.Max(hold.SafeUntilUs(), hold.Calls.Last(call => call.IsDone).SentUs);
@@ -70,5 +89,5 @@ public static class LockModel
 
     private static long TokenOf(Lifetime hold) => hold.Grant.Revision;
 
-    private static string SubjectOf(Lifetime hold) => Invariant($"lock token {TokenOf(hold)}");
+    private static string SubjectOf(long token) => Invariant($"lock token {token}");
 }

@@ -28,7 +28,7 @@ internal sealed class CoordinationCheck
         {
             _clients.Add(new LeaseWorker(load, seeds.Next(), $"{options.Prefix}{Folder}lease/"));
             _clients.Add(new SessionWorker(load, seeds.Next(), $"{options.Prefix}{Folder}session/"));
-            _clients.Add(new LockWorker(load, seeds.Next(), $"{options.Prefix}{Folder}lock"));
+            _clients.Add(new LockWorker(load, seeds.Next(), $"{options.Prefix}{Folder}lock", usesEtcdApi: i == 1));
         }
 
         for (int i = 0; hasQuota && i < ClientsPerKind; i++)

@@ -48,6 +48,15 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
         return calls;
     }
 
+    protected Task<CoordinationCall> GrantAsync(int ttlMs, CancellationToken stop)
+    {
+        Request grant = new(CallKind.Grant, HttpMethod.Post, $"/v1/leases", FormattableString.Invariant($$"""{"ttl":"{{ttlMs}}ms"}"""))
+        {
+            Read = (done, json) => done with { Lease = IdOf(json, "id") },
+        };
+        return SendAsync(grant, stop);
+    }
+
     protected Task<CoordinationCall> RenewAsync(long lease, CancellationToken stop) =>
         SendAsync(new(CallKind.Renewal, HttpMethod.Post, $"/v1/leases/{lease}/keepalive") { GoneErrors = ["lease-not-found"] }, stop);
 

@@ -11,10 +11,7 @@ internal sealed class LeaseWorker(CheckContext load, int seed, string prefix) : 
     {
         // The TTL is random, so that some leases outlast an election and some do not.
         int ttlMs = Random.Next(1000, 3000);
-        CoordinationCall grant = await SendAsync(new(CallKind.Grant, HttpMethod.Post, $"/v1/leases", Invariant($$"""{"ttl":"{{ttlMs}}ms"}"""))
-        {
-            Read = (done, json) => done with { Lease = IdOf(json, "id") },
-        }, stop);
+        CoordinationCall grant = await GrantAsync(ttlMs, stop);
         if (!grant.IsDone)
         {
             return;

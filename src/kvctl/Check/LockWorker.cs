@@ -5,7 +5,8 @@ namespace RaftStore.Kvctl.Check;
 
 /// <summary>Acquires a lock and writes the fencing token to a key named after the lock. After writing, the worker releases the lock or lets it expire. Like a
 /// paused lock holder, the worker keeps writing until fencing rejects a write.</summary>
-internal sealed class LockWorker(CheckContext load, int seed, string name) : CoordinationWorker(load, seed)
+/// <param name="usesEtcdApi">True to acquire the lock through etcd's API. It must exclude the workers that use the HTTP API.</param>
+internal sealed class LockWorker(CheckContext load, int seed, string name, bool usesEtcdApi) : CoordinationWorker(load, seed)
 {
     /// <summary>The shortest TTL that the API allows. A short TTL lets a lock expire while its holder is waiting for a response from a paused node.</summary>
     private const int TtlMs = 1000;
@@ -14,12 +15,8 @@ internal sealed class LockWorker(CheckContext load, int seed, string name) : Coo
 
     protected override async Task UseOneAsync(CancellationToken stop)
     {
-        // The request names no owner, so each request is a separate acquisition. No two acquisitions may get the same token.
-        string body = Invariant($$"""{"ttl":"{{TtlMs}}ms","wait":"{{Random.Next(3) * 250}}ms"}""");
-        CoordinationCall grant = await SendAsync(new(CallKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", body)
-        {
-            Read = (done, json) => done with { Lease = IdOf(json, "lease"), Revision = json.GetProperty("token").GetInt64() },
-        }, stop);
+        int waitMs = Random.Next(3) * 250;
+        CoordinationCall grant = await (usesEtcdApi ? AcquireWithEtcdAsync(waitMs, stop) : AcquireAsync(waitMs, stop));
         if (!grant.IsDone)
         {
             return;
@@ -54,4 +51,47 @@ internal sealed class LockWorker(CheckContext load, int seed, string name) : Coo
 
     private static (long Token, long Revision)? WriteOf(JsonElement item) => item.ValueKind == JsonValueKind.Null ? null
         : (long.Parse(item.GetProperty("value").GetBytesFromBase64(), CultureInfo.InvariantCulture), item.GetProperty("modRevision").GetInt64());
+
+    private static string Base64(string text) => Convert.ToBase64String(Encoding.UTF8.GetBytes(text));
+
+    private Task<CoordinationCall> AcquireAsync(int waitMs, CancellationToken stop)
+    {
+        // The request names no owner, so each request is a separate acquisition. No two acquisitions may get the same token.
+        string body = Invariant($$"""{"ttl":"{{TtlMs}}ms","wait":"{{waitMs}}ms"}""");
+        Request acquire = new(CallKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", body)
+        {
+            Read = (done, json) => done with { Lease = IdOf(json, "lease"), Revision = json.GetProperty("token").GetInt64() },
+        };
+        return SendAsync(acquire, stop);
+    }
+
+    /// <summary>Gets a lease, waits for the lock, and reads the token from the lock's key, as a client of etcd would.</summary>
+    /// <returns>The three requests as one grant, or the request that failed.</returns>
+    private async Task<CoordinationCall> AcquireWithEtcdAsync(int waitMs, CancellationToken stop)
+    {
+        CoordinationCall lease = await GrantAsync(TtlMs, stop);
+        if (!lease.IsDone)
+        {
+            return lease;
+        }
+
+        // etcd's API cannot try a lock without waiting, so the timeout also allows for the request itself.
+        Request acquire = new(CallKind.Grant, HttpMethod.Post, $"/v3/lock/lock", Invariant($$"""{"name":"{{Base64(name)}}","lease":"{{lease.Lease}}"}"""))
+        {
+            Headers = [("Grpc-Timeout", Invariant($"{waitMs + 250}m"))],
+        };
+        CoordinationCall locked = await SendAsync(acquire, stop);
+        if (!locked.IsDone)
+        {
+            return locked;
+        }
+
+        string key = Invariant($"{name}/{lease.Lease:x}");
+        Request readToken = new(CallKind.Grant, HttpMethod.Post, $"/v3/kv/range", $$"""{"key":"{{Base64(key)}}"}""")
+        {
+            Read = (done, json) => done with { Revision = IdOf(json.GetProperty("kvs")[0], "create_revision") },
+        };
+        CoordinationCall token = await SendAsync(readToken, stop);
+        return locked with { Outcome = token.Outcome, SentUs = lease.SentUs, Lease = lease.Lease, Revision = token.Revision };
+    }
 }

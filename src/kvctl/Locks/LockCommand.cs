@@ -34,7 +34,7 @@ internal static class LockCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            await using ILockHandle? held = await AcquireAsync(session, session.Parsed.GetValue(name)!, ttl, wait, cancellationToken);
+            await using ILockHandle? held = await AcquireAsync(session, session.Parsed.GetValue(name)!, value: null, ttl, wait, cancellationToken);
             return held is null ? NotHeld(session) : session.Parsed.GetValue(program) is [var file, .. var arguments]
                 ? await RunAsync(session, held, file, arguments, cancellationToken)
                 : await HoldAsync(session, held, $"{held.Fence}\n", cancellationToken);
@@ -59,7 +59,7 @@ internal static class LockCommand
             string election = session.Parsed.GetValue(name)!;
             byte[] key = Session.KeyBytes("key", election);
             byte[] bytes = Session.Utf8Bytes("value", session.Parsed.GetValue(value)!);
-            await using ILockHandle? held = await AcquireAsync(session, election, ttl, wait, cancellationToken);
+            await using ILockHandle? held = await AcquireAsync(session, election, bytes, ttl, wait, cancellationToken);
             if (held is null)
             {
                 return NotHeld(session);
@@ -77,7 +77,7 @@ internal static class LockCommand
         new("--wait", "Give up after this time, with exit code 1. Default: never.") { HelpName = "TIME", AllowsZero = true });
 
     private static async Task<ILockHandle?> AcquireAsync(
-        Session session, string name, DurationOption ttl, DurationOption wait, CancellationToken cancellationToken)
+        Session session, string name, byte[]? value, DurationOption ttl, DurationOption wait, CancellationToken cancellationToken)
     {
         TimeSpan lifetime = ttl.GetRequiredValue(session);
         TimeSpan? limit = wait.GetValue(session);
@@ -86,8 +86,8 @@ internal static class LockCommand
             throw new UsageException($"'{name}' is not a valid name");
         }
 
-        Task<ILockHandle?> acquiring =
-            session.Client.Locks.TryAcquireAsync(name, limit ?? Timeout.InfiniteTimeSpan, new LockOptions { Ttl = lifetime }, cancellationToken);
+        LockOptions options = new() { Ttl = lifetime, Value = value is null ? null : (ByteSequence?)value };
+        Task<ILockHandle?> acquiring = session.Client.Locks.TryAcquireAsync(name, limit ?? Timeout.InfiniteTimeSpan, options, cancellationToken);
         if (await Task.WhenAny(acquiring, Task.Delay(NoticeDelay, cancellationToken)) != acquiring && !cancellationToken.IsCancellationRequested)
         {
             session.Note(await HasLeaderAsync(session, cancellationToken)
@@ -139,7 +139,7 @@ internal static class LockCommand
 
     private static int Lost(Session session)
     {
-        session.Note("the lock is lost: it could not be renewed in time, or its lease was revoked");
+        session.Note("the lock is lost: it could not be renewed in time, or its lease or key was removed");
         return ExitCode.NotFound;
     }
 }

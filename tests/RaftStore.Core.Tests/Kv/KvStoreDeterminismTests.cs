@@ -50,8 +50,8 @@ public sealed class KvStoreDeterminismTests
     }
 
     [Theory]
-    [InlineData(0, "ee99111f6f6b64d6f33c93133cd4cd63")]
-    [InlineData(4, "4cce97cb08792c7724b86bf8e7d007d4")]
+    [InlineData(0, "a3914a7ce0b372a7529c31f3677e0500")]
+    [InlineData(4, "f1cdf8df557cfc42b8f8a9ddc65fa51d")]
     public void Apply_FixedLog_GivesGoldenHash(int transactOneIn, string hash)
     {
         // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds would disagree.

@@ -57,7 +57,7 @@ public sealed class ExampleTests
         await ExitsAsync(waiter, 0, "step 1\nreleased the lock");
 
         // Only the new holder has written since, and it has released the lock.
-        JsonElement later = (await http.JsonAsync($"/v1/changes?key=demo-job/progress&since={revoked.GetProperty("revision").GetRawText()}"))!.Value;
+        JsonElement later = (await http.JsonAsync($"/v1/changes?key=demo-progress&since={revoked.GetProperty("revision").GetRawText()}"))!.Value;
         Assert.Equal(1, later.GetProperty("revisions").GetArrayLength());
         Assert.Equal(0, (await http.JsonAsync("/v1/locks"))!.Value.GetProperty("locks").GetArrayLength());
     }

@@ -166,9 +166,10 @@ internal sealed class Session(EtcdTransport store) : IDisposable
     {
         JsonNode request = JsonNode.Parse(step.Request)!;
         (string name, string key) = ((string)request["name"]!, $"{request["name"]}/{request["lease"]}");
-        if (await FindAsync(key) is { } own && Text((await OldestAsync(name))!["key"]) != key)
+        JsonNode? own = await FindAsync(key);
+        if (own is not null)
         {
-            // A second waiter with the same key leaves no trace of having arrived.
+            // RaftStore writes the key of a repeated call again, which is one of the listed differences.
             return;
         }
 

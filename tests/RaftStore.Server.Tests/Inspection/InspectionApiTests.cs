@@ -147,8 +147,8 @@ public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
         await TestServer.UntilAsync(
             async () => (list = await GetAsync<LockList>(node.Client, $"/v1/locks?prefix={name}")).Locks[0].Waiting == 1, "the second owner waits");
 
-        Assert.Equal([$"{name}/a http: first, second", $"{name}/b etcd: candidate abc2, candidate abc1"],
-            list.Locks.Select(one => $"{one.Name} {one.Api}: {one.Holder.Owner}, {Assert.Single(one.Waiters).Owner}"));
+        Assert.Equal([$"{name}/a: first, second", $"{name}/b: candidate abc2, candidate abc1"],
+            list.Locks.Select(one => $"{one.Name}: {one.Holder.Owner}, {Assert.Single(one.Waiters).Owner}"));
         Assert.Equal((held.Token, held.Lease, false), (list.Locks[0].Token, list.Locks[0].Holder.Lease, list.More));
         Assert.All(list.Locks, one => Assert.True(one.Holder is { Account: "anonymous", Since: not null } && one.Waiters[0].Since is not null));
         Assert.True(await GetAsync<LockList>(node.Client, $"/v1/locks?prefix={name}&limit=1") is { Locks.Count: 1, More: true });

@@ -1,5 +1,4 @@
 using RaftStore.Client;
-using RaftStore.Kv.Tables;
 using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
@@ -23,12 +22,12 @@ internal sealed class LockWorkload
         app.Keys.Changed += OnChanged;
         app.Keys.Committed += () =>
         {
-            _committedToken = app.Keys.View.Table<LocksView>().Holder(Name)?.Token ?? 0;
+            _committedToken = app.Keys.View.Locks.Holder(Encoding.UTF8.GetBytes(Name))?.Token ?? 0;
             CheckHolder();
         };
     }
 
-    public static bool HasClaims(CommittedKeys keys) => keys.View.Table<LocksView>().Holder(Name) is not null;
+    public static bool HasClaims(CommittedKeys keys) => keys.View.Locks.Holder(Encoding.UTF8.GetBytes(Name)) is not null;
 
     /// <summary>Short enough to expire during a fault.</summary>
     public static LockOptions DrawOptions(RandomStream random) => new() { Ttl = TimeSpan.FromMilliseconds(random.Between(1_000, 3_000)) };

@@ -47,7 +47,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
                     1 => Request("put", PutCommand.Encode(key, "held"u8, lease: LeaseBinding.Of(client.Lease))),
                     _ => Request("renew", new RenewLeasesCommand([client.Lease]).Encode()),
                 },
-            < 7 => client.Token == 0 ? Request("lock", new AcquireLockCommand(Lock, "", 1500, Ticket: 0, Waits: true).Encode())
+            < 7 => client.Token == 0 ? Request("lock", ModelStore.LockRequest(ttlMs: 1500).Encode())
                 : Request("fence", FencedCommand.Encode(Lock, client.Token, PutCommand.Encode(key, "fenced"u8))),
             < 9 => DrawOnce(key, client.Lease),
             9 when _random.OneIn(3) => Request("keep", new PutCommand(key, default, lease: LeaseBinding.Kept) { KeepsValue = true }.Encode()),

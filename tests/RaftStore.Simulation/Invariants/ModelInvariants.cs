@@ -74,7 +74,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         }
 
         SimAssert.That(count == _store.Leases.Count, $"{id} has {count} leases after entry {Index}, but the model has {_store.Leases.Count}");
-        IEnumerable<(long, long)> claims = view.Table<LocksView>().All(ModelStore.LockName).Select(claim => (claim.Lease, claim.Token));
+        IEnumerable<(long, long)> claims = view.Locks.Queue(Encoding.ASCII.GetBytes(ModelStore.LockName)).Select(claim => (claim.Lease, claim.Token));
         SimAssert.That(claims.SequenceEqual(_store.Claims),
             $"{id} has the claims [{string.Join(", ", claims)}] after entry {Index}, but the model has [{string.Join(", ", _store.Claims)}]");
         IEnumerable<(string, (long, long), (long, long))> quotas = view.Table<QuotasView>().All

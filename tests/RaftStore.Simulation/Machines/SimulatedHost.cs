@@ -60,7 +60,7 @@ internal sealed class SimulatedHost : MemberHost, IDisposable
         Watches = new WatchService(this, Store, Limits, Fairness, settings, NullLoggerFactory.Instance);
         History = new HistoryService(Store, Fairness, this, settings);
         Leases = new LeaseService(this, Store, Permissions);
-        Locks = new LockService(this, Store, Leases, Permissions);
+        Locks = new LockService(this, Store, Leases, Permissions, settings);
         Accounts = new AuthService(this, Store, Permissions, Passwords, Authenticator, settings);
     }
 

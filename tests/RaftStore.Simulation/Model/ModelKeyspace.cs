@@ -24,18 +24,6 @@ internal sealed class ModelKeyspace
 
     public void BeginEntry(long timeMs) => (NowMs, _hasRevision) = (timeMs, false);
 
-    /// <summary>Returns the revision of the current log entry. The first call for an entry creates a new revision.</summary>
-    public long TakeRevision()
-    {
-        if (!_hasRevision)
-        {
-            _revisions.Add((NowMs, []));
-            _hasRevision = true;
-        }
-
-        return Revision;
-    }
-
     public KvItem? Find(ReadOnlySpan<byte> key) => _live.TryGetValue(Encoding.ASCII.GetString(key), out KvItem item) ? item : null;
 
     /// <returns>The key's new version.</returns>
@@ -54,6 +42,18 @@ internal sealed class ModelKeyspace
     {
         _live.Remove(Encoding.ASCII.GetString(item.Key.Span));
         Record(new KvItem(item.Key, default, 0, TakeRevision(), 0, expiredLease), item);
+    }
+
+    /// <summary>Returns the revision of the current log entry. The first call for an entry creates a new revision.</summary>
+    private long TakeRevision()
+    {
+        if (!_hasRevision)
+        {
+            _revisions.Add((NowMs, []));
+            _hasRevision = true;
+        }
+
+        return Revision;
     }
 
     private void Record(KvItem item, KvItem? was)

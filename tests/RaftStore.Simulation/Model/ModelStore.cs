@@ -38,8 +38,12 @@ internal sealed class ModelStore(CoverageCounters coverage)
 
     public Dictionary<long, ModelLease> Leases { get; } = [];
 
-    /// <summary>The lock's queue. The first claim holds the lock, and is the only claim with a token.</summary>
-    public List<(long Lease, long Token)> Claims { get; } = [];
+    /// <summary>The lock's queue. The first claim holds the lock.</summary>
+    public List<(long Lease, long Token)> Claims =>
+        [.. Keys.Live.Where(IsClaim).OrderBy(item => item.CreateRevision).Select(item => (item.Lease, item.CreateRevision))];
+
+    /// <summary>The only lock request that the model knows: it has no owner, and waits.</summary>
+    public static AcquireLockCommand LockRequest(long ttlMs) => new(Encoding.ASCII.GetBytes(LockName), Owner: "", ttlMs, Waits: true);
 
     public ModelResult Apply(long index, long timeMs, ReadOnlySpan<byte> command)
     {
@@ -47,6 +51,10 @@ internal sealed class ModelStore(CoverageCounters coverage)
         Keys.BeginEntry(timeMs);
         return Apply(command);
     }
+
+    private static byte[] ClaimKeyOf(long lease) => Encoding.ASCII.GetBytes(FormattableString.Invariant($"{LockName}/{lease:x}"));
+
+    private static bool IsClaim(KvItem item) => item.Lease != 0 && item.Key.Span.SequenceEqual(ClaimKeyOf(item.Lease));
 
     /// <summary>Executes a command. A single put is checked against the quotas here; a transaction checks all its puts at once.</summary>
     private ModelResult Apply(ReadOnlySpan<byte> command)
@@ -77,7 +85,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
         _ when CommandLayout.TryRead(command, out SetQuotaCommand quota) => Result(Quotas.Set(quota)),
         _ when CommandLayout.TryRead(command, out IdempotentCommand once) => Once(once),
         _ when CommandLayout.TryRead(command, out FencedCommand fenced)
-            => Claims.Count > 0 && Claims[0].Token == fenced.Token ? Apply(fenced.Inner) : Result(KvStatus.FenceFailed),
+            => Claims.FirstOrDefault().Token == fenced.Token ? Apply(fenced.Inner) : Result(KvStatus.FenceFailed),
         _ => throw new SimulationFailureException($"the model does not know commands of kind {command[0]}"),
     };
 
@@ -192,7 +200,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
         {
             if (Leases.GetValueOrDefault(id) is { IsRenewedInMemory: true } lease)
             {
-                Leases[id] = lease with { RenewedMs = Math.Max(lease.RenewedMs, Keys.NowMs - ageMs), IsRenewedInMemory = false };
+                Leases[id] = lease with { RenewedMs = Math.Max(lease.RenewedMs, Keys.NowMs - Math.Min(ageMs, lease.TtlMs)), IsRenewedInMemory = false };
                 coverage.Hit("checkpoint of a lease applied to the model");
             }
         }
@@ -202,14 +210,8 @@ internal sealed class ModelStore(CoverageCounters coverage)
 
     private ModelResult End(long id, bool hasExpired)
     {
+        coverage.Hit("lock passed to the next in its queue", Claims is [var holder, _, ..] && holder.Lease == id ? 1 : 0);
         Keys.Live.Where(item => item.Lease == id).ToList().ForEach(item => Keys.Delete(item, hasExpired ? id : 0));
-        Claims.RemoveAll(claim => claim.Lease == id);
-        if (Claims is [(long next, 0), ..])
-        {
-            Claims[0] = (next, Keys.TakeRevision());
-            coverage.Hit("lock passed to the next in its queue");
-        }
-
         return Result(Leases.Remove(id) ? KvStatus.Done : KvStatus.LeaseNotFound);
     }
 
@@ -234,8 +236,15 @@ internal sealed class ModelStore(CoverageCounters coverage)
 
     private ModelResult Acquire(long ttlMs)
     {
-        Claims.Add((Grant(ttlMs), Claims.Count == 0 ? Keys.TakeRevision() : 0));
-        return Result(version: Claims[^1].Token, lease: Claims[^1].Lease);
+        long lease = Grant(ttlMs);
+        ModelResult put = Apply(PutCommand.Encode(ClaimKeyOf(lease), value: [], lease: LeaseBinding.Of(lease)));
+        if (put.Status != KvStatus.Done)
+        {
+            Leases.Remove(lease);
+            return put;
+        }
+
+        return Result(version: Claims.Count == 1 ? Keys.Revision : 0, lease: lease);
     }
 
     // The model keeps the result of an idempotent write forever, because a run ends before a real store would expire the result.

@@ -210,7 +210,7 @@ internal sealed class BackupScenario : IDisposable
     private ReadOnlyMemory<byte> DrawCommand() => _random.Below(20) switch
     {
         0 => _model.ChangeUser($"user-{_random.Below(Users)}", _random.OneIn(3) ? null : $"secret-{++_values}"),
-        1 => new AcquireLockCommand(ModelStore.LockName, "", TtlMs: 1000, Ticket: 0, Waits: true).Encode(),
+        1 => ModelStore.LockRequest(ttlMs: 1000).Encode(),
         2 or 3 => new PutCommand(DrawKey(), DrawValue(), lease: LeaseBinding.WithTtl(1000)).Encode(),
         4 or 5 or 6 => DeleteCommand.Encode(DrawKey()),
         7 or 8 or 9 => DrawTransaction(),

@@ -251,7 +251,7 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
         }
 
         long lease = victims.LockLease;
-        AcquireLockCommand acquire = new(LeaseClients.LockName, Owner: "", TtlMs: 1000, Ticket: 0, Waits: false);
+        AcquireLockCommand acquire = new(Encoding.UTF8.GetBytes(LeaseClients.LockName), Owner: "", TtlMs: 1000, Waits: false);
         (string What, Problem? Problem)[] attempts =
         [
             ("reads a key", (await Client.GetAsync("key0")).Problem),

@@ -1,7 +1,9 @@
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Locks;
 using RaftStore.Kv.Tables;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Locks;
 using RaftStore.Simulation.Time;
 using RaftStore.Simulation.Tracing;
 
@@ -19,6 +21,7 @@ internal sealed class LeaseClients(ClientContext context, ServiceClient client)
     private const int ToleranceMs = 500;
 
     private readonly RandomStream _random = context.RandomFor("lease clients");
+    private readonly byte[] _lockName = Encoding.UTF8.GetBytes(LockName);
 
     /// <summary>For each lease that nobody has released: the time until which it must live.</summary>
     private readonly SortedDictionary<long, long> _promises = [];
@@ -73,9 +76,12 @@ internal sealed class LeaseClients(ClientContext context, ServiceClient client)
         while (!context.IsEnding)
         {
             long sentMs = context.NowMs;
-            AcquireLockCommand request = new(LockName, Owner: "", LockTtlMs, Ticket: 0, Waits: true);
-            (LockClaim? claim, Problem? problem) = await client.CallAsync<LockClaim?>(
-                (host, call) => host.Locks.AcquireAsync(call, request, waitMs: 8_000, CancellationToken.None));
+            AcquireLockCommand request = new(_lockName, Owner: "", LockTtlMs, Waits: true);
+            (LockClaim? claim, Problem? problem) = await client.CallAsync<LockClaim?>(async (host, call) =>
+            {
+                LockOutcome outcome = await host.Locks.AcquireAsync(call, request, waitMs: 8_000, CancellationToken.None);
+                return (outcome.Claim, outcome.Problem);
+            });
             if (context.Expect("taking a free lock", problem, Math.Max(sentMs, _freedMs)))
             {
                 SimAssert.That(!context.IsCalm || !_isLockHeld, $"token {claim!.Token} is issued while the lock's holder renews it on time");
@@ -107,7 +113,7 @@ internal sealed class LeaseClients(ClientContext context, ServiceClient client)
         _promises.Remove(claim.Lease);
         long freedMs = context.NowMs;
         (_isLockHeld, _freedMs) = (false, freedMs);
-        (_, Problem? unreleased) = await client.CallAsync<bool>(async (host, call) => (true, await host.Locks.ReleaseAsync(call, LockName, claim.Token)));
+        (_, Problem? unreleased) = await client.CallAsync<bool>(async (host, call) => (true, await host.Locks.ReleaseAsync(call, _lockName, claim.Token)));
         context.Expect("releasing a lock", unreleased, freedMs);
     }
 

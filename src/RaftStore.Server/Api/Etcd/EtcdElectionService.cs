@@ -2,20 +2,21 @@ using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
+using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>etcd's service <c>Election</c>.</summary>
-internal sealed class EtcdElectionService(NodeService node, EtcdWaitQueue queue, EtcdKvService keys)
+/// <summary>etcd's service <c>Election</c>. An election is a lock whose keys hold the candidates' values.</summary>
+internal sealed class EtcdElectionService(NodeService node, KvService store, WatchService watches, EtcdLockService locks, EtcdTxnService transactions)
 {
     /// <summary>Waits until the caller is elected.</summary>
     public async Task<CampaignResponse> CampaignAsync(EtcdCall call, CampaignRequest request)
     {
-        (KeyValue own, ResponseHeader entered) = await queue.EnterAsync(call, request.Name, request.Lease, request.Value);
+        LockClaim claim = await locks.AcquireAsync(call, request.Name, request.Lease, request.Value.ToArray());
         return new CampaignResponse
         {
-            Header = entered,
-            Leader = new LeaderKey { Name = request.Name, Key = own.Key, Rev = own.CreateRevision, Lease = own.Lease },
+            Header = node.HeaderAt(claim.ModRevision),
+            Leader = new LeaderKey { Name = request.Name, Key = claim.Key, Rev = claim.Token, Lease = claim.Lease },
         };
     }
 
@@ -24,7 +25,13 @@ internal sealed class EtcdElectionService(NodeService node, EtcdWaitQueue queue,
     {
         LeaderKey leader = request.Leader ?? throw MissingLeader();
         PutRequest put = new() { Key = leader.Key, Value = request.Value, Lease = leader.Lease };
-        return await queue.IfLeaderAsync(call, leader, new RequestOp { RequestPut = put }) ?? throw NotLeader();
+        TxnResponse done = await IfLeaderAsync(call, leader, new RequestOp { RequestPut = put });
+        if (!done.Succeeded)
+        {
+            throw EtcdErrors.Unknown("election: not leader");
+        }
+
+        return new HeaderResponse { Header = done.Header };
     }
 
     /// <summary>Gives up leadership of the election. Does nothing if the caller is not the leader.</summary>
@@ -32,54 +39,113 @@ internal sealed class EtcdElectionService(NodeService node, EtcdWaitQueue queue,
     {
         LeaderKey leader = request.Leader ?? throw MissingLeader();
         DeleteRangeRequest delete = new() { Key = leader.Key };
-        return await queue.IfLeaderAsync(call, leader, new RequestOp { RequestDeleteRange = delete }) ?? new HeaderResponse { Header = node.Header() };
+        TxnResponse done = await IfLeaderAsync(call, leader, new RequestOp { RequestDeleteRange = delete });
+        return new HeaderResponse { Header = done.Header };
     }
 
     /// <summary>Reads the leader's key.</summary>
     public async Task<LeaderResponse> LeaderAsync(EtcdCall call, LeaderRequest request)
     {
-        RangeResponse found = await OldestAsync(call, request.Name);
-        return found.Kvs is [var leader]
-            ? new LeaderResponse { Header = found.Header, Kv = leader } : throw EtcdErrors.Unknown("election: no leader");
+        LeaderResponse found = await ReadLeaderAsync(call, request.Name);
+        return found.Kv is null ? throw EtcdErrors.Unknown("election: no leader") : found;
     }
 
     /// <summary>Streams the leader's key whenever a new leader is elected or the leader proclaims a value. The first message describes the current
     /// leader.</summary>
     public async Task ObserveAsync(EtcdCall call, LeaderRequest request, IServerStreamWriter<LeaderResponse> responses)
     {
-        for (long sent = 0; ;)
+        long sentRevision = 0;
+        while (true)
         {
-            RangeResponse found = await OldestAsync(call, request.Name);
-            (KeyValue? leader, long revision) = (found.Kvs?.FirstOrDefault(), found.Header!.Revision);
-            leader ??= await queue.ChangesAsync(call, new WatchQuery(EtcdWaitQueue.Under(request.Name)) { HasDeletes = false }, revision).FirstOrDefaultAsync();
+            LeaderResponse found = await ReadLeaderAsync(call, request.Name);
+            long revision = found.Header!.Revision;
+            KeyValue? leader = found.Kv ?? await WaitForCandidateAsync(call, request.Name, revision);
             if (leader is null)
             {
                 continue;
             }
 
             revision = Math.Max(revision, leader.ModRevision);
-            IAsyncEnumerable<KeyValue> values = queue.ChangesAsync(call, new WatchQuery(KeyRange.Only(leader.Key)), revision).Prepend(leader);
-            await foreach (KeyValue value in values.TakeWhile(value => value.Version > 0).Where(value => value.ModRevision != sent))
+            IAsyncEnumerable<KeyValue> versions = ChangesAsync(call, new WatchQuery(KeyRange.Only(leader.Key)), revision).Prepend(leader);
+            await foreach (KeyValue version in versions.TakeWhile(version => version.Lease == leader.Lease && version.Version > 0))
             {
-                sent = value.ModRevision;
-                await responses.WriteAsync(new LeaderResponse { Header = node.HeaderAt(Math.Max(revision, sent)), Kv = value }, call.Cancelled);
+                if (version.ModRevision != sentRevision)
+                {
+                    sentRevision = version.ModRevision;
+                    await responses.WriteAsync(new LeaderResponse { Header = node.HeaderAt(Math.Max(revision, sentRevision)), Kv = version }, call.Cancelled);
+                }
             }
         }
     }
 
     private static RpcException MissingLeader() => EtcdErrors.Unknown("\"leader\" field must be provided");
 
-    private static RpcException NotLeader() => EtcdErrors.Unknown("election: not leader");
-
-    private Task<RangeResponse> OldestAsync(EtcdCall call, ReadOnlyMemory<byte> name)
+    /// <returns>The response, without a key if there is no leader.</returns>
+    private async Task<LeaderResponse> ReadLeaderAsync(EtcdCall call, ReadOnlyMemory<byte> name)
     {
-        KeyRange range = EtcdWaitQueue.Under(name);
-        return keys.RangeAsync(call with { Http = null }, new RangeRequest
+        using ReadOutcome read = await store.ScanAsync(call.Service, default);
+        if (read.Problem is { } refused)
         {
-            Key = range.Start,
-            RangeEnd = range.End!.Value,
-            SortTarget = SortTarget.Create,
-            Limit = 1,
-        });
+            throw EtcdErrors.Of(refused);
+        }
+
+        KvView view = read.View!;
+        view.Demand(LockClaim.RangeOf(name.Span));
+        LeaderResponse response = new() { Header = node.HeaderAt(view.Revision) };
+        if (view.Locks.Holder(name.Span) is { } holder && read.Reader!.TryGet(holder.Key.Span, view.Revision, out KvItem item))
+        {
+            return response with { Kv = item.ToMessage() };
+        }
+
+        return response;
+    }
+
+    /// <summary>Waits for the first candidate of an election that had none at a revision.</summary>
+    /// <returns>Null if the next changes have been compacted.</returns>
+    private ValueTask<KeyValue?> WaitForCandidateAsync(EtcdCall call, ReadOnlyMemory<byte> name, long revision) =>
+        ChangesAsync(call, new WatchQuery(LockClaim.RangeOf(name.Span)) { HasDeletes = false }, revision)
+            .FirstOrDefaultAsync(put => put.Lease != 0 && put.Key.Span.SequenceEqual(LockClaim.KeyOf(name.Span, put.Lease)));
+
+    /// <summary>Applies an operation only if the key of the election's leader still exists.</summary>
+    private async Task<TxnResponse> IfLeaderAsync(EtcdCall call, LeaderKey leader, RequestOp then)
+    {
+        Compare isLeader = new() { Key = leader.Key, Target = CompareTarget.Create, CreateRevision = leader.Rev };
+        try
+        {
+            return await transactions.TxnAsync(call, new TxnRequest { Compare = [isLeader], Success = [then] });
+        }
+        catch (RpcException refused)
+        {
+            throw EtcdLockService.WithoutCode(refused);
+        }
+    }
+
+    /// <summary>Streams the changes after a revision. A deleted key has version 0. The stream ends if the next changes have been compacted.</summary>
+    private async IAsyncEnumerable<KeyValue> ChangesAsync(EtcdCall call, WatchQuery query, long afterRevision)
+    {
+        (WatchStream? stream, Problem? problem) = await watches.WatchAsync(call.Service, query, afterRevision);
+        if (problem is not null && problem.Type != ProblemType.Compacted)
+        {
+            throw EtcdErrors.Of(problem);
+        }
+
+        using WatchStream? changes = stream;
+        changes?.Owner.MemoryOwner = call.MemoryOwner;
+        List<WatchMessage> messages = [];
+        while (changes is { ResumeAt: 0 })
+        {
+            if (changes.IsStalled)
+            {
+                throw node.Status.Leader.IsNone ? EtcdErrors.NoLeader() : EtcdErrors.Stalled();
+            }
+
+            await changes.ReadAsync(messages, TimeSpan.FromMinutes(1), call.Cancelled);
+            foreach (WatchedChange change in messages.SelectMany(message => message.Changes))
+            {
+                yield return change.Item.ToMessage();
+            }
+
+            messages.Clear();
+        }
     }
 }

@@ -24,7 +24,7 @@ internal sealed class EtcdEndpoints(
             .AddSingleton<MessageMemoryLimiter>()
             .AddSingleton<IServiceMethodProvider<EtcdMethodMapper>>(provider => provider.GetRequiredService<EtcdMethodMapper>());
         services.AddSingleton<EtcdKvService>().AddSingleton<EtcdTxnService>().AddSingleton<EtcdWatchService>().AddSingleton<EtcdLeaseService>()
-            .AddSingleton<EtcdWaitQueue>().AddSingleton<EtcdLockService>().AddSingleton<EtcdElectionService>().AddSingleton<EtcdClusterService>()
+            .AddSingleton<EtcdLockService>().AddSingleton<EtcdElectionService>().AddSingleton<EtcdClusterService>()
             .AddSingleton<EtcdMaintenanceService>().AddSingleton<EtcdSnapshotService>().AddSingleton<EtcdAuthService>();
     }
 

@@ -96,21 +96,17 @@ internal sealed class InspectionEndpoints(
 
     private async Task<LockQueueInfo> DescribeAsync(ServiceCallContext call, HeldLock held, KvView view)
     {
-        LockClaimInfo[] claims = await Task.WhenAll(held.Claims.Select(claim => DescribeAsync(call, claim, view)));
-        return new LockQueueInfo(held.Name, held.IsEtcd ? "etcd" : "http", held.Claims[0].Token, claims[0], held.Waiting, claims[1..]);
+        LockClaimInfo[] claims = await Task.WhenAll(held.Claimants.Select(claimant => DescribeAsync(call, claimant, view)));
+        return new LockQueueInfo(held.Name, held.Claimants[0].Claim.Token, claims[0], held.Waiting, claims[1..]);
     }
 
-    private async Task<LockClaimInfo> DescribeAsync(ServiceCallContext call, LockClaim claim, KvView view)
+    private async Task<LockClaimInfo> DescribeAsync(ServiceCallContext call, LockClaimant claimant, KvView view)
     {
-        LockClaimInfo info = new(claim.Owner, claim.Lease, Since: HistoryService.TimeOf(claim.SinceMs));
-        if (view.Table<LeasesView>().Find(claim.Lease) is not { } lease)
-        {
-            return info;
-        }
-
+        KvLease lease = view.Table<LeasesView>().Find(claimant.Claim.Lease)!;
+        long remainingMs = await leases.RemainingMsAsync(call, view, lease);
         Author account = view.AuthorOf(lease.Owner);
-        string remaining = ApiDuration.Format(await leases.RemainingMsAsync(call, view, lease));
-        return info with { Remaining = remaining, Account = account.Name, AccountKind = HistoryService.NameOf(account.Kind) };
+        DateTimeOffset? since = HistoryService.TimeOf(claimant.SinceMs);
+        return new LockClaimInfo(claimant.Owner, lease.Id, ApiDuration.Format(remainingMs), account.Name, HistoryService.NameOf(account.Kind), since);
     }
 
     /// <summary>Checks the query, and responds for its prefix from a reader that checks the caller's permissions.</summary>

@@ -3,7 +3,7 @@ import { read } from '../lib/api.js';
 import { showKey, showName } from '../lib/bytes.js';
 import { apiDuration, number } from '../lib/format.js';
 import { link, usePoll } from '../lib/hooks.js';
-import { Badge, Card, Loaded, Table } from './components.js';
+import { Card, Loaded, Table } from './components.js';
 import { Author, When } from './history.js';
 import { keyLink } from './usage.js';
 
@@ -28,12 +28,12 @@ function HeldLocks() {
   return html`
     <${Card} title="Locks" note=${result.data?.more && 'There may be more locks than these'} actions=${filter}>
       <${Loaded} result=${result}>${({ locks }) => html`
-        <${Table} columns=${['Name', 'Holder', 'Account', 'Since', 'Waiters, in order', '#Token', '#Lease', '#Expires in']} empty="Nobody holds a lock."
-          rows=${locks.map(({ name, api, token, holder, waiting, waiters }) => [
-            html`<span class="key">${name}</span> ${api === 'etcd' && html`<${Badge}>etcd<//>`}`,
+        <${Table} columns=${['Name', 'Holder', 'Account', 'Asked', 'Waiters, in order', '#Token', '#Lease', '#Expires in']} empty="Nobody holds a lock."
+          rows=${locks.map(({ name, token, holder, waiting, waiters }) => [
+            html`<span class="key">${name}</span>`,
             html`<b class="wrap" title=${holder.owner}>${ownerOf(holder)}</b>`,
             html`<${Author} author=${holder.account} authorKind=${holder.accountKind} />`,
-            html`${api === 'etcd' && holder.since && 'asked at '}<${When} time=${holder.since} />`,
+            html`<${When} time=${holder.since} />`,
             html`<span class="wrap">${waiters.map(ownerOf).join(', ') || '–'}
               ${waiting > waiters.length && ` and ${number(waiting - waiters.length)} more`}</span>`,
             token,

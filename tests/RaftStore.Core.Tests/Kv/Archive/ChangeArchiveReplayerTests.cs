@@ -3,6 +3,7 @@ using CsCheck;
 using RaftStore.Kv.Archive;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.History;
+using RaftStore.Kv.Locks;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
@@ -81,7 +82,7 @@ public sealed class ChangeArchiveReplayerTests
     {
         byte[] backup = StartClockAndBackUp();
         Apply(Put("a"), elapsedMs: 10);
-        Apply(new AcquireLockCommand("lock", "owner", TtlMs: 9000, Ticket: 0, Waits: false).Encode().ToArray());
+        Apply(Put("a"));
         (byte[] late, long revision) = (Archive(1, nowMs: 100), _store.Current.Revision);
         Array.ForEach(["b", "c"], key => Apply(Put(key), elapsedMs: 10));
 
@@ -117,18 +118,18 @@ public sealed class ChangeArchiveReplayerTests
     public void Replay_LeasesAndLocks_KeepsOnlyLeasesWithKeysAndRestartsThem()
     {
         Array.ForEach([Grant(1, 5000), Grant(2, 5000), Put("old", LeaseBinding.Of(1))], command => Apply(command));
-        Apply(new AcquireLockCommand("lock", "owner", TtlMs: 9000, Ticket: 0, Waits: false).Encode().ToArray(), elapsedMs: 4000);
+        Apply(new AcquireLockCommand(Bytes.Of("lock"), "owner", TtlMs: 9000, Waits: false).Encode().ToArray(), elapsedMs: 4000);
         (byte[] backup, long revision) = (SnapshotBytes.Write(_store.Current), _store.Current.Revision);
-        Assert.NotNull(_store.Current.Table<LocksView>().Holder("lock"));
+        LockClaim holder = _store.Current.Locks.Holder("lock"u8)!;
         Array.ForEach([Grant(3, 7000), Put("new", LeaseBinding.Of(3)), Grant(4, 8000), Put("revoked", LeaseBinding.Of(4))], command => Apply(command));
         Apply(new RevokeLeaseCommand(4).Encode().ToArray());
 
         KvView restored = Restore(backup, [Archive(revision)], _store.Current.Revision - 1);
 
         LeasesView leases = restored.Table<LeasesView>();
-        Assert.Equal(
-            [(1, 5000), (3, 7000), (4, ChangeArchiveReplayer.UnknownTtlMs)], leases.All.Select(one => (one.Id, leases.EndOf(one) - restored.ClusterTimeMs)));
-        Assert.Null(restored.Table<LocksView>().Holder("lock"));
+        Assert.Equal([(1, 5000), (3, 7000), (4, ChangeArchiveReplayer.UnknownTtlMs), (holder.Lease, 9000)],
+            leases.All.Select(one => (one.Id, leases.EndOf(one) - restored.ClusterTimeMs)));
+        Assert.Equal(holder.Token, restored.Locks.Holder("lock"u8)!.Token);
     }
 
     [Fact]
@@ -270,7 +271,7 @@ public sealed class ChangeArchiveReplayerTests
 
         string hex = Convert.ToHexString(Archive(1));
 
-        Assert.StartsWith("52534B5643484753" + "090000000B000000" + "0100000000000000" + "0200000000000000" + "0200000000000000" + "43420F0000000000"
+        Assert.StartsWith("52534B5643484753" + "0A0000000B000000" + "0100000000000000" + "0200000000000000" + "0200000000000000" + "43420F0000000000"
             + "0100000000000000" + "0100000000000000" + "010000000C000000" + "01000000", hex, StringComparison.Ordinal);
         Assert.EndsWith("EA03000020000000" + "0000000000000000" + "0100000000000000" + "0000000000000000" + "0000000000000000" + "E903000000000000"
             + "0200000000000000" + "43420F0000000000" + "0100000000000000" + "0700000000000000" + "0100000001000000"

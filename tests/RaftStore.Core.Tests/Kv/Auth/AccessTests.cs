@@ -49,6 +49,7 @@ public sealed class AccessTests
         { "change users", Both, KvStatus.Forbidden },
         { "lock", Reader, KvStatus.Forbidden },
         { "lock", Writer, KvStatus.Done },
+        { "lock outside the prefix", Both, KvStatus.Forbidden },
         { "log in", Root, KvStatus.Done },
         { "log in", Both, KvStatus.Forbidden },
         { "grant a lease", Reader, KvStatus.Done },
@@ -72,7 +73,8 @@ public sealed class AccessTests
             "compact" => CompactCommand.Encode(2),
             "change settings" => SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("historyPercent")!, 1)]),
             "change users" => new AuthChange(1, IsEnabled: false).Encode(),
-            "lock" => new AcquireLockCommand("a/job", "", 1000, 1, Waits: false).Encode(),
+            "lock" => new AcquireLockCommand(Bytes.Of("a"), "", 1000, Waits: false).Encode(),
+            "lock outside the prefix" => new AcquireLockCommand(Bytes.Of("ab"), "", 1000, Waits: false).Encode(),
             "log in" => new LoginCommand(new LoginSession(1, Root, 0, 1000), 0).Encode(),
             _ => new GrantLeaseCommand(0, 1000).Encode(),
         };
@@ -123,10 +125,10 @@ public sealed class AccessTests
     [Fact]
     public void Lease_OfALockOfOthers_CannotBeEnded()
     {
-        long lease = As(Root, new AcquireLockCommand("b/job", "", 60_000, 1, Waits: false).Encode()).Lease!.Value.Id;
+        long lease = As(Root, new AcquireLockCommand(Bytes.Of("b/job"), "", 60_000, Waits: false).Encode()).Lease!.Value.Id;
 
         Assert.Equal(KvStatus.Forbidden, As(Both, new RevokeLeaseCommand(lease).Encode()).Status);
-        Assert.Equal(KvStatus.Forbidden, As(Both, new LeaveLockCommand(lease, 1, Releases: true).Encode()).Status);
+        Assert.Equal(KvStatus.Forbidden, As(Both, new AcquireLockCommand(Bytes.Of("a/job"), "", 1000, Waits: false) { Lease = lease }.Encode()).Status);
         Assert.Equal(KvStatus.Forbidden, As(Both, FencedCommand.Encode("b/job", 1, PutCommand.Encode("a/1"u8, []))).Status);
     }
 

@@ -13,9 +13,9 @@ public sealed class KvCommandTests
         new RenewLeasesCommand([1, 2]).Encode().ToArray(),
         new RevokeLeaseCommand(1).Encode().ToArray(),
         new ExpireLeasesCommand(1).Encode().ToArray(),
-        new AcquireLockCommand("job", "me", 1000, Ticket: 5, Waits: true).Encode().ToArray(),
-        new LeaveLockCommand(1, 2, Releases: true).Encode().ToArray(),
-        new ReleaseLockCommand("job", 7).Encode().ToArray(),
+        new AcquireLockCommand(Bytes.Of("job"), "me", 1000, Waits: true).Encode().ToArray(),
+        new AcquireLockCommand(Bytes.Of("job"), "", 0, Waits: false) { Lease = 5, Value = [9], MustExist = true }.Encode().ToArray(),
+        new ReleaseLockCommand(Bytes.Of("job"), 7).Encode().ToArray(),
         new ExpireLeasesCommand(1, Work: 16).Encode().ToArray(),
         new ExpireLeasesCommand(1, CutoffMs: 2).Encode().ToArray(),
         new CheckpointLeasesCommand([(1, 2), (3, -1)]).Encode().ToArray(),
@@ -103,8 +103,10 @@ public sealed class KvCommandTests
     [Fact]
     public void LocksFencesAndKeys_Encoded_HaveGoldenBytes()
     {
-        Assert.Equal("0C010100" + "03000000" + "E803000000000000" + "02000000" + "0500000000000000" + "6A6F62" + "6D65", Convert.ToHexString(Leases[4]));
-        Assert.Equal("0D010000" + "03000000" + "0100000000000000" + "0200000000000000" + "0100000000000000", Convert.ToHexString(Leases[5]));
+        Assert.Equal("0C010100" + "03000000" + "E803000000000000" + "0000000000000000" + "02000000" + "00000000" + "6A6F62" + "6D65",
+            Convert.ToHexString(Leases[4]));
+        Assert.Equal("0C010600" + "03000000" + "0000000000000000" + "0500000000000000" + "00000000" + "01000000" + "6A6F62" + "09",
+            Convert.ToHexString(Leases[5]));
         Assert.Equal("0E010000" + "03000000" + "0700000000000000" + "6A6F62", Convert.ToHexString(Leases[6]));
         Assert.Equal("0F010000" + "03000000" + "0700000000000000" + "6A6F62" + "FF", Convert.ToHexString(FencedCommand.Encode("job", 7, [0xFF]).Span));
         Assert.Equal("10010000" + "02" + "7831" + "FF", Convert.ToHexString(IdempotentCommand.Encode("x1", [0xFF]).Span));
@@ -226,7 +228,6 @@ public sealed class KvCommandTests
             9 => Read<RenewLeasesCommand>(sample).Encode().ToArray(),
             10 => Read<RevokeLeaseCommand>(sample).Encode().ToArray(),
             12 => Read<AcquireLockCommand>(sample).Encode().ToArray(),
-            13 => Read<LeaveLockCommand>(sample).Encode().ToArray(),
             14 => Read<ReleaseLockCommand>(sample).Encode().ToArray(),
             17 => sample,
             18 => Read<LoginCommand>(sample).Encode().ToArray(),

@@ -91,21 +91,6 @@ public sealed class AttributionTests
         Assert.Equal(AuthorKind.LeaseExpiry, View.AuthorOf(page.Revisions[1].Attribution).Kind);
     }
 
-    [Fact]
-    public void LockClaim_WaitsAndThenHolds_SaysSinceWhen()
-    {
-        Apply(CommandGenerators.Encode(new AcquireLockCommand("job", "first", TtlMs: 9000, Ticket: 1, Waits: true)), elapsedMs: 10);
-        new Step(CommandGenerators.Encode(new AcquireLockCommand("job", "second", TtlMs: 9000, Ticket: 2, Waits: true)), ElapsedMs: 10).ApplyTo(_store);
-        Restart();
-        LockClaim[] claims = [.. View.Table<LocksView>().All("job")];
-        Assert.Equal([StartMs + 10, StartMs + 20], claims.Select(claim => claim.SinceMs));
-
-        Apply(CommandGenerators.Encode(new ReleaseLockCommand("job", claims[0].Token)), elapsedMs: 10);
-
-        LockClaim holder = View.Table<LocksView>().Holder("job")!;
-        Assert.Equal(("second", StartMs + 30), (holder.Owner, holder.SinceMs));
-    }
-
     private void Restart() => _store = SnapshotBytes.Load(SnapshotBytes.Write(View));
 
     private void Apply(byte[] command, long elapsedMs = 0, long account = 0) => Assert.Equal(

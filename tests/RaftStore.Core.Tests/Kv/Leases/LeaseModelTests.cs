@@ -63,7 +63,7 @@ public sealed class LeaseModelTests
             case 5:
                 long ageMs = random.Next(-250, 2000);
                 Apply(new CheckpointLeasesCommand([(id, ageMs)]).Encode().Span);
-                lease?.RenewedMs = lease.IsInMemory ? Math.Max(lease.RenewedMs, _timeMs - ageMs) : lease.RenewedMs;
+                lease?.RenewedMs = lease.IsInMemory ? Math.Max(lease.RenewedMs, _timeMs - Math.Min(ageMs, lease.TtlMs)) : lease.RenewedMs;
                 lease?.IsInMemory = false;
                 break;
             case 2:
@@ -139,6 +139,8 @@ public sealed class LeaseModelTests
     private sealed class ModelLease(long id, long ttlMs)
     {
         public long Id => id;
+
+        public long TtlMs => ttlMs;
 
         public long RenewedMs { get; set; }
 

@@ -232,9 +232,9 @@ public sealed class LeaseTests
         two.Put(new PutCommand("y"u8, "1"u8, lease: LeaseBinding.WithTtl(1000)));
         Assert.Equal(KvStatus.TooManyLeases, Apply(new KvTransaction([], two, new KvOperations()).Encode().Span).Status);
 
-        AcquireLockCommand claim = new("lock", "me", TtlMs: 1000, Ticket: 1, Waits: false);
+        AcquireLockCommand claim = new(Bytes.Of("lock"), "me", TtlMs: 1000, Waits: false);
         Assert.Equal(KvStatus.Done, Apply(claim.Encode().Span).Status);
-        Assert.Equal(KvStatus.TooManyLeases, Apply((claim with { Name = "other" }).Encode().Span).Status);
+        Assert.Equal(KvStatus.TooManyLeases, Apply((claim with { Name = Bytes.Of("other") }).Encode().Span).Status);
         Assert.Equal(KvStatus.TooManyLeases, Grant(0, 1000).Status);
         Assert.Equal(KvStatus.TooManyLeases, Put("b", LeaseBinding.WithTtl(1000)).Status);
         Assert.Equal(KvStatus.Done, Put("a", LeaseBinding.WithTtl(1000)).Status);

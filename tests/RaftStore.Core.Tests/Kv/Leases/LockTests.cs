@@ -1,4 +1,5 @@
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Locks;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
@@ -8,10 +9,11 @@ namespace RaftStore.Kv.Tests.Leases;
 /// <summary>Locks, fences, and commands that are executed once.</summary>
 public sealed class LockTests
 {
+    private static readonly byte[] Job = Bytes.Of("job");
+
     private KvStore _store = new();
     private long _index;
     private long _timeMs;
-    private long _ticket;
 
     [Fact]
     public void Lock_SeveralClaims_IsPassedOnInOrderWithGrowingTokens()
@@ -22,14 +24,13 @@ public sealed class LockTests
         Assert.Equal((2, 0, 0), (first.Version, second.Version, third.Version));
 
         Release(second);
-        KvResult released = Release(first);
+        Release(first);
 
-        Assert.Equal(3, released.Revision);
         LockClaim holder = Assert.Single(Claims());
-        Assert.Equal(("c", 3, third.Lease!.Value.Id), (holder.Owner, holder.Token, holder.Lease));
+        Assert.Equal(("c", third.Revision, third.Lease!.Value.Id), (holder.Owner, holder.Token, holder.Lease));
         Release(third);
         Assert.Empty(Claims());
-        Assert.Equal(4, Acquire("a").Version);
+        Assert.Equal(8, Acquire("a").Version);
     }
 
     [Fact]
@@ -77,65 +78,17 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Leave_AskedAgainMeanwhile_KeepsTheClaim()
+    public void Lock_AskedAgain_WritesTheKeyAndKeepsItsPlace()
     {
         Acquire("a");
         KvResult waiting = Acquire("b");
-        long first = _ticket;
-        Acquire("b", ttlMs: 9000);
+        Acquire("c");
 
-        Apply(new LeaveLockCommand(waiting.Lease!.Value.Id, first, Releases: true).Encode().Span);
-        Assert.Equal(2, Claims().Count());
-        Assert.Equal(9000, _store.Current.Table<LeasesView>().Find(waiting.Lease.Value.Id)!.TtlMs);
-        Apply(new LeaveLockCommand(waiting.Lease.Value.Id, _ticket, Releases: false).Encode().Span);
-        Assert.Single(Claims());
-    }
+        KvResult again = Acquire("b", ttlMs: 9000);
 
-    // Defect: whoever asked last gave the lock back when it left, although others with the same owner had been told that they hold it.
-    [Fact]
-    public void Leave_AnotherOfTheSameOwnerHasTheToken_KeepsTheLock()
-    {
-        KvResult held = Acquire("a");
-        Acquire("a");
-
-        Apply(new LeaveLockCommand(held.Lease!.Value.Id, _ticket, Releases: true).Encode().Span);
-        Assert.Equal(held.Version, Assert.Single(Claims()).Token);
-
-        // Both waited, and have asked once more when they got it.
-        KvResult waiting = Acquire("b");
-        Acquire("b");
-        Release(held);
-        Acquire("b");
-        long first = _ticket;
-        Acquire("b");
-        Apply(new LeaveLockCommand(waiting.Lease!.Value.Id, _ticket, Releases: true).Encode().Span);
-        Apply(new LeaveLockCommand(waiting.Lease.Value.Id, first, Releases: true).Encode().Span);
-        Assert.Single(Claims());
-    }
-
-    [Fact]
-    public void Leave_OnlyRequestWithTheToken_ReleasesTheLock()
-    {
-        KvResult held = Acquire("a");
-        KvResult waiting = Acquire("b");
-        Apply(new LeaveLockCommand(held.Lease!.Value.Id, _ticket - 1, Releases: true).Encode().Span);
-        Acquire("b");
-        Assert.Equal(waiting.Lease!.Value.Id, Assert.Single(Claims()).Lease);
-
-        Apply(new LeaveLockCommand(waiting.Lease.Value.Id, _ticket, Releases: true).Encode().Span);
-        Assert.Empty(Claims());
-    }
-
-    [Fact]
-    public void Leave_LockAcquiredMeanwhile_ReportsOrReleasesIt()
-    {
-        KvResult holder = Acquire("a");
-        KvResult waiting = Acquire("b");
-        Release(holder);
-
-        Assert.Equal(3, Apply(new LeaveLockCommand(waiting.Lease!.Value.Id, _ticket, Releases: false).Encode().Span).Version);
-        Assert.Equal(0, Apply(new LeaveLockCommand(waiting.Lease.Value.Id, _ticket, Releases: true).Encode().Span).Version);
-        Assert.Empty(Claims());
+        Assert.Equal(["a", "b", "c"], Claims().Select(claim => claim.Owner));
+        Assert.Equal((waiting.Revision, again.Revision), (Claims().ElementAt(1).Token, Claims().ElementAt(1).ModRevision));
+        Assert.Equal(9000, _store.Current.Table<LeasesView>().Find(waiting.Lease!.Value.Id)!.TtlMs);
     }
 
     [Fact]
@@ -143,10 +96,104 @@ public sealed class LockTests
     {
         Acquire("a");
         KvResult waiting = Acquire("b");
-        long ticket = _ticket;
 
         Assert.Equal(KvStatus.LockHeld, Acquire("b", waits: false).Status);
-        Assert.Equal(ticket, Claims().Single(claim => claim.Lease == waiting.Lease!.Value.Id).Ticket);
+        Assert.Equal(waiting.Revision, Claims().Last().ModRevision);
+    }
+
+    [Theory]
+    [InlineData(0xabc, "job/abc")]
+    [InlineData(-0xabc, "job/-abc")]
+    [InlineData(long.MinValue, "job/-8000000000000000")]
+    public void Lock_KeyThatEtcdsClientHasPut_HoldsIt(long lease, string key)
+    {
+        long token = PutWithLease(key, lease).Revision;
+
+        Assert.Equal(KvStatus.LockHeld, Acquire("a", waits: false).Status);
+        Assert.Equal(KvStatus.Done, Apply(FencedCommand.Encode("job", token, PutCommand.Encode("k"u8, "1"u8)).Span).Status);
+    }
+
+    [Theory]
+    [InlineData("job/state", 0)]
+    [InlineData("job/state", 0xabc)]
+    [InlineData("job/abc", 0)]
+    [InlineData("job/abc", 0xdef)]
+    [InlineData("job/0abc", 0xabc)]
+    [InlineData("job/x/abc", 0xabc)]
+    [InlineData("jobs/abc", 0xabc)]
+    public void Lock_OtherKeyWithItsPrefix_DoesNotBlockIt(string key, long lease)
+    {
+        PutWithLease(key, lease);
+
+        Assert.NotEqual(0, Acquire("a", waits: false).Version);
+    }
+
+    // The key's create revision is older than the holder's.
+    [Fact]
+    public void Lock_OrdinaryKeyHasTheClaimsName_DoesNotOvertakeTheHolder()
+    {
+        PutWithLease("job/abc", lease: 0);
+        Acquire("a");
+        PutWithLease("other", lease: 0xabc);
+
+        KvResult refused = Apply(new AcquireLockCommand(Job, "", TtlMs: 0, Waits: true) { Lease = 0xabc }.Encode().Span);
+
+        Assert.Equal(KvStatus.ConditionFailed, refused.Status);
+        Assert.Equal("a", Assert.Single(Claims()).Owner);
+    }
+
+    [Fact]
+    public void Lock_CandidateHasTheOwnerAsItsValue_IsNotShared()
+    {
+        PutWithLease("job/abc", lease: 0xabc, value: "a");
+
+        KvResult refused = Acquire("a", waits: false);
+
+        Assert.Equal(KvStatus.LockHeld, refused.Status);
+        Assert.True(refused.Previous!.Value.Value.IsEmpty);
+    }
+
+    [Fact]
+    public void Lock_KeyIsRefused_LeavesNoLease()
+    {
+        Apply(new SetQuotaCommand(Bytes.Of("job/"), MaxKeys: 0).Encode().Span);
+
+        Assert.Equal(KvStatus.PrefixQuotaReached, Acquire("a").Status);
+        Assert.Equal(0, _store.Current.Table<LeasesView>().LeaseCount);
+    }
+
+    [Fact]
+    public void Lock_HoldersKeyIsDeleted_PassesOnAndRefusesTheRenewal()
+    {
+        long lease = Acquire("a").Lease!.Value.Id;
+        Acquire("b");
+
+        Apply(DeleteCommand.Encode(LockClaim.KeyOf(Job, lease)));
+
+        Assert.Equal("b", Assert.Single(Claims()).Owner);
+        Assert.Equal(KvStatus.LeaseNotFound, Apply(new RenewLeasesCommand([lease]).Encode().Span).Parts[0].Status);
+    }
+
+    [Fact]
+    public void Lock_Released_GivesItsMemoryBack()
+    {
+        long emptyBytes = _store.Current.LiveBytes;
+
+        Release(Acquire("a"));
+
+        Assert.Equal(emptyBytes, _store.Current.LiveBytes);
+    }
+
+    [Fact]
+    public void Release_HolderBroughtItsOwnLease_DeletesOnlyTheLocksKey()
+    {
+        long token = PutWithLease("job/abc", lease: 0xabc).Revision;
+        Apply(PutCommand.Encode("other"u8, "1"u8, lease: LeaseBinding.Of(0xabc)));
+
+        Apply(new ReleaseLockCommand(Job, token).Encode().Span);
+
+        Assert.Empty(Claims());
+        Assert.Equal(1, _store.Current.KeyCount);
     }
 
     [Fact]
@@ -154,9 +201,9 @@ public sealed class LockTests
     {
         KvResult holder = Acquire("a");
 
-        Assert.Equal(KvStatus.FenceFailed, Apply(new ReleaseLockCommand("job", 77).Encode().Span).Status);
-        Assert.Equal(KvStatus.Done, Apply(new ReleaseLockCommand("job", holder.Version).Encode().Span).Status);
-        Assert.Null(Apply(new ReleaseLockCommand("job", holder.Version).Encode().Span).Previous);
+        Assert.Equal(KvStatus.FenceFailed, Apply(new ReleaseLockCommand(Job, 77).Encode().Span).Status);
+        Assert.Equal(KvStatus.Done, Apply(new ReleaseLockCommand(Job, holder.Version).Encode().Span).Status);
+        Assert.Null(Apply(new ReleaseLockCommand(Job, holder.Version).Encode().Span).Previous);
         Assert.Empty(Claims());
     }
 
@@ -172,8 +219,7 @@ public sealed class LockTests
         Apply(new ExpireLeasesCommand(1).Encode().Span);
 
         Assert.Equal("b", Assert.Single(Claims()).Owner);
-        Assert.Equal(0, _store.Current.KeyCount);
-        Assert.Equal(_store.Current.Revision, Claims().Single().Token);
+        Assert.Equal(1, _store.Current.KeyCount);
     }
 
     [Fact]
@@ -188,7 +234,7 @@ public sealed class LockTests
 
         KvResult refused = Apply(FencedCommand.Encode("job", old.Version, put).Span);
 
-        Assert.Equal((KvStatus.FenceFailed, next.Version), (refused.Status, refused.Previous!.Value.ModRevision));
+        Assert.Equal((KvStatus.FenceFailed, next.Version), (refused.Status, refused.Previous!.Value.CreateRevision));
         Assert.True(_store.Current.TryGet("k"u8, _store.Current.Revision, out KvItem item));
         Assert.Equal(1, item.Version);
     }
@@ -322,9 +368,21 @@ public sealed class LockTests
     }
 
     private KvResult Acquire(string owner, bool waits = true, long ttlMs = 5000) =>
-        Apply(new AcquireLockCommand("job", owner, ttlMs, ++_ticket, waits).Encode().Span);
+        Apply(new AcquireLockCommand(Job, owner, ttlMs, waits).Encode().Span);
+
+    /// <param name="lease">The id of a new lease; 0 for none.</param>
+    private KvResult PutWithLease(string key, long lease, string value = "")
+    {
+        if (lease == 0)
+        {
+            return Apply(PutCommand.Encode(Bytes.Of(key), Bytes.Of(value)));
+        }
+
+        Apply(new GrantLeaseCommand(lease, 60_000).Encode().Span);
+        return Apply(PutCommand.Encode(Bytes.Of(key), Bytes.Of(value), lease: LeaseBinding.Of(lease)));
+    }
 
     private KvResult Release(KvResult claim) => Apply(new RevokeLeaseCommand(claim.Lease!.Value.Id).Encode().Span);
 
-    private IEnumerable<LockClaim> Claims() => _store.Current.Table<LocksView>().All("job");
+    private IEnumerable<LockClaim> Claims() => _store.Current.Locks.Queue(Job);
 }

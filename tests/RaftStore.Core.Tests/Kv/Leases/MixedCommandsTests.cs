@@ -1,5 +1,7 @@
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Locks;
+using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
@@ -44,6 +46,8 @@ public sealed class MixedCommandsTests
             _store.Publish();
             _twin.Publish();
             Assert.Equal(_store.Current.Hash, _twin.Current.Hash);
+            Assert.Equal(ClaimsOf(_store.Current), ClaimsOf(_twin.Current));
+            Assert.Equal(_store.Current.LiveBytes, _twin.Current.LiveBytes);
             if (_random.Next(12) == 0)
             {
                 _twin = SnapshotBytes.Load(SnapshotBytes.Write(_twin.Current));
@@ -58,7 +62,14 @@ public sealed class MixedCommandsTests
         return bytes;
     }
 
-    private byte[] Key() => Support.Bytes.Of("k" + _random.Next(8));
+    private static IEnumerable<(string, long, long, string?)> ClaimsOf(KvView view) => view.Locks.Holders(prefix: default)
+        .SelectMany(holder => view.Locks.Queue(holder.Name.Span)).Select(claim => (Support.Bytes.Text(claim.Key), claim.Token, claim.ModRevision, claim.Owner));
+
+    /// <summary>Some keys look like claims, so that plain puts, deletes and transactions change the locks too.</summary>
+    private byte[] Key() =>
+        _random.Next(4) == 0 ? LockClaim.KeyOf(Support.Bytes.Of(Locks[_random.Next(3)]), Lease()) : Support.Bytes.Of("k" + _random.Next(8));
+
+    private long TokenOf(byte[] name) => _store.Current.Locks.Holder(name)?.Token ?? 1;
 
     private bool Coin() => _random.Next(2) == 0;
 
@@ -68,7 +79,7 @@ public sealed class MixedCommandsTests
         if (kind is 1 or 2)
         {
             string name = Locks[_random.Next(3)];
-            long token = _store.Current.Table<LocksView>().Holder(name)?.Token ?? 1;
+            long token = TokenOf(Support.Bytes.Of(name));
             command = FencedCommand.Encode(name, token + (_random.Next(5) == 0 ? 1 : 0), command).ToArray();
         }
 
@@ -125,16 +136,15 @@ public sealed class MixedCommandsTests
     {
         while (true)
         {
-            string name = Locks[_random.Next(3)];
-            LockClaim? claim = _store.Current.Table<LocksView>().All(name).LastOrDefault();
+            byte[] name = Support.Bytes.Of(Locks[_random.Next(3)]);
             ReadOnlyMemory<byte> command = _random.Next(16) switch
             {
                 0 => new GrantLeaseCommand(Coin() ? 0 : AnyId(), _random.Next(1000, 6000), IsSession: Coin()).Encode(),
                 1 => new RenewLeasesCommand([Lease(), Lease()]).Encode(),
                 2 => new RevokeLeaseCommand(Lease()).Encode(),
-                3 or 4 => new AcquireLockCommand(name, Coin() ? "" : "w" + _random.Next(5), _random.Next(1000, 6000), _random.Next(4), Coin()).Encode(),
-                5 => new LeaveLockCommand(claim?.Lease ?? 1, claim?.Ticket ?? 1, Coin()).Encode(),
-                6 => new ReleaseLockCommand(name, _store.Current.Table<LocksView>().Holder(name)?.Token ?? 1).Encode(),
+                3 or 4 => new AcquireLockCommand(name, Coin() ? "" : "w" + _random.Next(5), _random.Next(1000, 6000), Coin()).Encode(),
+                5 => new AcquireLockCommand(name, "", TtlMs: 0, Coin()) { Lease = Lease(), Value = Coin() ? null : [1], MustExist = Coin() }.Encode(),
+                6 => new ReleaseLockCommand(name, TokenOf(name)).Encode(),
                 7 => new CompactCommand(_random.Next(1, (int)_store.Current.Revision + 2)).Encode(),
                 8 or 9 => new KvTransaction([], Operations(0), Operations(0)).Encode(),
                 10 => DeleteCommand.Encode(Key()),

@@ -129,16 +129,12 @@ public sealed class ApplyProperties
         IEnumerable<KvItem> deleted = before.ItemsAt(before.Revision).Where(item => !after.TryGet(item.Key.Span, after.Revision, out _));
         Assert.All(written.Concat(deleted), item => Assert.True(permissions.MayWrite(item.Key.Span), $"{Bytes.Text(item.Key)} was changed"));
 
-        // A lease decides when its keys and its lock end.
+        // A lease decides when its keys end.
         foreach (KvLease lease in before.Table<LeasesView>().All)
         {
             KvLease? now = after.Table<LeasesView>().Find(lease.Id);
             bool isChanged = (now?.RenewedMs, now?.TtlMs) != (lease.RenewedMs, lease.TtlMs);
             Assert.True(!isChanged || lease.Keys.All(key => permissions.MayWrite(key)), $"lease {lease.Id} was changed");
-            if (before.Table<LocksView>().NameOf(lease.Id) is { } name && (isChanged || after.Table<LocksView>().NameOf(lease.Id) is null))
-            {
-                Assert.True(permissions.MayWrite(Bytes.Of(name)), $"lock {name} was changed");
-            }
         }
 
         AssertReadable(permissions, result);
@@ -148,8 +144,8 @@ public sealed class ApplyProperties
     {
         if (result.Previous is { } item)
         {
-            // Those who may take a lock learn who holds it.
-            bool isHolder = result.Status is KvStatus.LockHeld or KvStatus.FenceFailed;
+            // Those who may take a lock learn who holds it, and the revisions of their own claim.
+            bool isHolder = result.Status is KvStatus.LockHeld or KvStatus.FenceFailed || (result.Lease is not null && item.Value.IsEmpty);
             Assert.True(isHolder ? permissions.MayWrite(item.Key.Span) : permissions.MayRead(item.Key.Span), $"{Bytes.Text(item.Key)} was revealed");
         }
 

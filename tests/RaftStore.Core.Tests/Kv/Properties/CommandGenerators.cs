@@ -3,6 +3,7 @@ using System.Text;
 using CsCheck;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
+using RaftStore.Kv.Locks;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
@@ -78,10 +79,11 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         (2, Gen.Select(LeaseId, Ttl, Gen.Bool, (id, ttlMs, isSession) => Encode(new GrantLeaseCommand(id, ttlMs, isSession)))),
         (1, Gen.Frequency((20, LeaseId.Array[1, 3]), (1, LeaseId.Array[RenewLeasesCommand.MaxCount])).Select(ids => Encode(new RenewLeasesCommand(ids)))),
         (1, LeaseId.Select(id => Encode(new RevokeLeaseCommand(id)))),
-        (3, Gen.Select(Lock, Gen.OneOf(Lock, Gen.Const("")), Ttl, Positive, Gen.Bool, Gen.Int[0, 5],
-            (name, owner, ttlMs, ticket, waits, exists) => Encode(new AcquireLockCommand(name, owner, ttlMs, ticket, waits, exists == 5)))),
-        (1, Gen.Select(LeaseId, Number, Gen.Bool, (lease, ticket, givesBack) => Encode(new LeaveLockCommand(lease, ticket, givesBack)))),
-        (1, Gen.Select(Lock, Positive, (name, token) => Encode(new ReleaseLockCommand(name, token)))));
+        (3, Gen.Select(Lock, Gen.OneOf(Lock, Gen.Const("")), Ttl, Gen.Bool,
+            (name, owner, ttlMs, waits) => Encode(new AcquireLockCommand(Bytes.Of(name), owner, ttlMs, waits)))),
+        (1, Gen.Select(Lock, LeaseId, value, Gen.Bool, (name, lease, candidate, mustExist) => Encode(
+            new AcquireLockCommand(Bytes.Of(name), "", KvLease.MinTtlMs, Waits: true) { Lease = lease, Value = candidate, MustExist = mustExist }))),
+        (1, Gen.Select(Lock, Positive, (name, token) => Encode(new ReleaseLockCommand(Bytes.Of(name), token)))));
 
     /// <summary>Transactions that write, and then read a few times or as often as they may.</summary>
     internal Gen<byte[]> Batch => Gen.Select(

@@ -75,7 +75,7 @@ public sealed class LeaseExpirerTests
         {
             "grant" => new GrantLeaseCommand(0, ttlMs).Encode(),
             "renew" => new RenewLeasesCommand([1]).Encode(),
-            "lock" => new AcquireLockCommand("job", "me", ttlMs, Ticket: 0, Waits: false).Encode(),
+            "lock" => new AcquireLockCommand("job"u8.ToArray(), "me", ttlMs, Waits: false).Encode(),
             _ => PutCommand.Encode("k"u8, "v"u8, lease: LeaseBinding.WithTtl(ttlMs)),
         });
         _cluster.Run(1800);
@@ -160,6 +160,39 @@ public sealed class LeaseExpirerTests
         }
 
         Assert.InRange(ended, 600, 1200);
+    }
+
+    // Clients grant a lease, renew it once and leave. So each sync of the slow disks ends one checkpoint, and the next begins at once.
+    [Theory]
+    [InlineData(1, 700)]
+    [InlineData(1, 1500)]
+    [InlineData(3, 300)]
+    [InlineData(3, 700)]
+    public void Lease_CheckpointsAreAlwaysPending_StillEnds(int nodes, int syncMs)
+    {
+        const int Abandoned = 900;
+        TestCluster cluster = new(nodes);
+        TestNode leader = cluster.RunUntilLeader();
+        long? grantedMs = null;
+        for (int step = 1; grantedMs is null || IsAlive(); step++)
+        {
+            if (step % 20 == 0)
+            {
+                Send(new GrantLeaseCommand(step, step == Abandoned ? 2000 : 3000).Encode());
+                Send(new RenewLeasesCommand([step == Abandoned ? -1 : step]).Encode());
+            }
+
+            cluster.Nodes.ForEach(node => node.IsDiskStalled = step % (syncMs / 10) != 0 && (nodes == 1 || node != leader));
+            cluster.Run(10);
+            grantedMs ??= IsAlive() ? cluster.NowMs : null;
+            Assert.InRange(cluster.NowMs - (grantedMs ?? cluster.NowMs), 0, 2500 + (4 * syncMs));
+        }
+
+        Assert.True(cluster.NowMs - grantedMs >= 1990);
+
+        bool IsAlive() => leader.Replica.View!.Table<LeasesView>().Find(Abandoned) is not null;
+
+        void Send(ReadOnlyMemory<byte> command) => _ = leader.Replica.WriteAsync(command, cluster.NowMs + TestCluster.WriteTimeoutMs).AsTask();
     }
 
     // The TTL is longer than a new leader's grace period.

@@ -47,8 +47,10 @@ public sealed class ModelTests
     [InlineData("overlapped another holder", "Grant 0-1 rev=5, Renewal 500-501", "Grant 2-1400 rev=7")]
     [InlineData("overlapped another holder", "Grant 0-1 rev=5, Release 3000-3001", "Grant 2-2000 rev=7")]
     [InlineData("overlapped another holder", "Grant 0-1 rev=5, Renewal 900-901", "Grant 2-9000 rev=6", "Grant 2-1500 rev=7")]
-    [InlineData("wrote after a later grant", "Grant 0-1 rev=5, Write 2-3000 rev=8", "Grant 2-2000 rev=7")]
-    [InlineData("wrote after a later grant", "Grant 0-1 rev=5, Write 2-3 Unknown", "Grant 2-2000 rev=7, Write 2001-2002 rev=9 oldToken=5 oldRev=8")]
+    [InlineData("wrote after a later holder", "Grant 0-1 rev=5, Write 2-3000 rev=9", "Grant 2-2000 rev=7, Write 2001-2002 rev=8")]
+    [InlineData("wrote after a later holder", "Grant 0-1 rev=5, Write 2-3 Unknown",
+        "Grant 2-2000 rev=7, Write 2001-2002 rev=8, Write 2003-2004 rev=10 oldToken=5 oldRev=9")]
+    [InlineData(null, "Grant 0-1 rev=5, Write 3-4 rev=8", "Grant 2-2000 rev=7, Write 2001-2002 rev=10 oldToken=5 oldRev=8")]
     [InlineData("came back", "Grant 0-1 rev=5, Release 2-3, Write 4-5 rev=6")]
     [InlineData("ended early", "Grant 0-1 rev=5, Write 2-3 Gone")]
     [InlineData(null, "Grant 0-1 rev=5, Write 2-3000 rev=6", "Grant 2-1000 rev=7, Write 1001-1002 rev=8 oldToken=5 oldRev=6")]

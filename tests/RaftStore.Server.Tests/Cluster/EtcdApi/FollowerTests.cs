@@ -71,17 +71,17 @@ public sealed class FollowerTests(SharedCluster shared) : IClassFixture<SharedCl
         Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => failing)).StatusCode);
         Task again = isRetried ? LockAsync(etcd, 2) : Task.CompletedTask;
         Task<LockResponse> third = LockAsync(etcd, 3);
-        await QueueIsAsync("lock/1:1", "lock/2:1", "lock/3:1");
+        await QueueIsAsync("lock/1:1", isRetried ? "lock/2:2" : "lock/2:1", "lock/3:1");
         await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
         await again;
 
         cluster.Heal();
         await isolated.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("healed") });
 
-        // Nothing shows that a failed call has given up without a change. It tries twice a second.
+        // Nothing shows that a failed call has given up without a change. It tries four times a second.
         await (isRetried ? cluster.DelayAsync(TimeSpan.FromSeconds(2)) : third);
 
-        Assert.Equal(isRetried ? ["lock/2:1", "lock/3:1"] : (string[])["lock/3:1"], await QueueAsync());
+        Assert.Equal(isRetried ? ["lock/2:2", "lock/3:1"] : (string[])["lock/3:1"], await QueueAsync());
         Assert.Equal(!isRetried, third.IsCompleted);
 
         static Task<LockResponse> LockAsync(GrpcCaller via, long lease)

@@ -1,11 +1,12 @@
 using RaftStore.Contracts;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.Inspection;
 using RaftStore.Services.Locks;
 
 namespace RaftStore.Server.Api.Http.Locks;
 
 /// <summary><c>/v1/locks/NAME</c>: acquires a lock, shows its holder, and releases it.</summary>
-internal sealed class LockEndpoints(LockService locks, BodyReader bodies, CommonHeaders common)
+internal sealed class LockEndpoints(LockService locks, KvService store, BodyReader bodies, CommonHeaders common)
 {
     private const string Prefix = "/v1/locks/";
     private const long DefaultPollMs = 30_000;
@@ -16,7 +17,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
         routes.MapGet("/v1/locks/{**name}", HandleAsync).AsLongRunning()
             .Describe<LockInfo>("Show who holds a lock, or wait until a detached claim holds it",
                 [Parameters.Consistency, Parameters.ClaimLease, Parameters.Wait]);
-        routes.MapPost("/v1/locks/{**name}", HandleAsync).AsLongRunning()
+        routes.MapPost("/v1/locks/{**name}", HandleAsync).AsLongRunning().WithBodyLimit(bytes => store.CheckTransactionAsync(bytes / 4 * 3))
             .Describe<AcquireLockRequest, LockInfo>("Acquire a lock");
         routes.MapDelete("/v1/locks/{**name}", HandleAsync)
             .Describe<NameResponse>("Release a lock", [Parameters.Token]);
@@ -24,47 +25,61 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
 
     private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
-        if (!LockNames.TryDecode(request.Target.Path[Prefix.Length..], out string name))
+        if (!LockNames.TryDecode(request.Target.Path[Prefix.Length..], out string text))
         {
             return ValueTask.FromResult<Problem?>(new Problem(ProblemType.InvalidKey,
                 $"A lock's name has 1 to {LockClaim.MaxTextBytes} bytes of UTF-8, percent-encoded, and no zero byte."));
         }
 
-        return HttpMethods.IsPost(context.Request.Method) ? AcquireAsync(context, request, name)
-            : HttpMethods.IsDelete(context.Request.Method) ? ReleaseAsync(context, request, name)
-            : Parameters.ClaimLease.IsIn(request.Target) || Parameters.Wait.IsIn(request.Target) ? WaitAsync(context, request, name)
-            : GetAsync(context, request, name);
-    }
-
-    /// <summary>Derives the lock's owner from the idempotency key and the account. A retried lock request gets the same owner name. Two accounts that use the
-    /// same idempotency key get different owner names.</summary>
-    private static string DefaultOwner(in ServiceCallContext call) => call.Guard?.OnceKey switch
-    {
-        null => "",
-        var key when call.Caller.IsAuthenticated => $"{key} (account {call.Caller.Account})",
-        var key => key,
-    };
-
-    private async ValueTask<Problem?> AcquireAsync(HttpContext context, ApiRequest request, string name)
-    {
-        (AcquireLockRequest body, Problem? refused) = await bodies.ReadJsonAsync<AcquireLockRequest>(context, request);
-        (long ttlMs, long waitMs) = (0, 0);
-        refused ??= TimeToLive.Parse(body.Ttl, out ttlMs)
-            ?? (ApiDuration.TryParse(body.Wait, out waitMs) ? null : JsonBody.Invalid("'wait' must be a whole number with ms, s, m or h; 0s does not wait."))
-            ?? (LockClaim.IsOwner(body.Owner ?? "") ? null : JsonBody.Invalid($"'owner' may have {LockClaim.MaxTextBytes} bytes of UTF-8."));
-        if (refused is not null)
+        byte[] name = Encoding.UTF8.GetBytes(text);
+        if (HttpMethods.IsPost(context.Request.Method))
         {
-            return refused;
+            return AcquireAsync(context, request, name);
         }
 
-        AcquireLockCommand wanted = new(name, body.Owner ?? DefaultOwner(request.Call), ttlMs, Ticket: 0, Waits: false);
-        (LockClaim? claim, Problem? held) = body.Detached == true
-            ? await locks.ClaimDetachedAsync(request.Call, wanted, waits: waitMs > 0)
-            : await locks.AcquireAsync(request.Call, wanted, waitMs, context.RequestAborted);
-        return claim is null ? held : WriteClaim(context.Response, new LockInfo(claim.Name, claim.Token, claim.Lease));
+        if (HttpMethods.IsDelete(context.Request.Method))
+        {
+            return ReleaseAsync(context, request, name);
+        }
+
+        bool waits = Parameters.ClaimLease.IsIn(request.Target) || Parameters.Wait.IsIn(request.Target);
+        return waits ? WaitAsync(context, request, name) : GetAsync(context, request, name);
     }
 
-    private async ValueTask<Problem?> WaitAsync(HttpContext context, ApiRequest request, string name)
+    private async ValueTask<Problem?> AcquireAsync(HttpContext context, ApiRequest request, byte[] name)
+    {
+        (AcquireLockRequest body, Problem? unreadable) = await bodies.ReadJsonAsync<AcquireLockRequest>(context, request);
+        if (unreadable is not null)
+        {
+            return unreadable;
+        }
+
+        if (TimeToLive.Parse(body.Ttl, out long ttlMs) is { } invalidTtl)
+        {
+            return invalidTtl;
+        }
+
+        if (!ApiDuration.TryParse(body.Wait, out long waitMs))
+        {
+            return JsonBody.Invalid("'wait' must be a whole number with ms, s, m or h; 0s does not wait.");
+        }
+
+        string owner = body.Owner ?? "";
+        if (!LockClaim.IsOwner(owner))
+        {
+            return JsonBody.Invalid($"'owner' may have {LockClaim.MaxTextBytes} bytes of UTF-8.");
+        }
+
+        AcquireLockCommand wanted = new(name, owner, ttlMs, Waits: waitMs > 0) { Value = body.Value };
+        if (body.Detached == true)
+        {
+            return Respond(context.Response, await locks.JoinAsync(request.Call, wanted));
+        }
+
+        return Respond(context.Response, await locks.AcquireAsync(request.Call, wanted, waitMs, context.RequestAborted));
+    }
+
+    private async ValueTask<Problem?> WaitAsync(HttpContext context, ApiRequest request, byte[] name)
     {
         if (Parameters.Consistency.IsIn(request.Target))
         {
@@ -77,42 +92,54 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
         }
 
         long waitMs = Parameters.Wait.Of(request.Target) ?? DefaultPollMs;
-        (long token, Problem? refused) = await locks.WaitForTurnAsync(request.Call, name, lease, TimeSpan.FromMilliseconds(waitMs), context.RequestAborted);
-        return refused ?? WriteClaim(context.Response, new LockInfo(name, token, lease));
+        LockOutcome outcome = await locks.WaitForTurnAsync(request.Call, name, lease, waitMs, context.RequestAborted);
+        return Respond(context.Response, outcome);
     }
 
-    private Problem? WriteClaim(HttpResponse response, LockInfo claim)
+    private Problem? Respond(HttpResponse response, LockOutcome outcome)
     {
-        response.StatusCode = claim.Token > 0 ? StatusCodes.Status200OK : StatusCodes.Status202Accepted;
-        return common.WriteJson(response, claim, claim.Token > 0 ? claim.Token : null);
+        if (outcome.Claim is not { } claim)
+        {
+            return outcome.Problem;
+        }
+
+        string name = Encoding.UTF8.GetString(claim.Name.Span);
+        if (outcome.IsHolder)
+        {
+            return common.WriteJson(response, new LockInfo(name, claim.Token, claim.Lease), claim.ModRevision);
+        }
+
+        // A waiter is not told its token, so that it cannot mistake the response for the lock.
+        response.StatusCode = StatusCodes.Status202Accepted;
+        return common.WriteJson(response, new LockInfo(name, Token: 0, claim.Lease));
     }
 
-    private async ValueTask<Problem?> ReleaseAsync(HttpContext context, ApiRequest request, string name)
+    private async ValueTask<Problem?> ReleaseAsync(HttpContext context, ApiRequest request, byte[] name)
     {
         if (Parameters.Token.Of(request.Target) is not { } token)
         {
             return Parameters.Token.Malformed;
         }
 
-        return await locks.ReleaseAsync(request.Call, name, token) ?? common.WriteJson(context.Response, new NameResponse(name));
+        Problem? refused = await locks.ReleaseAsync(request.Call, name, token);
+        return refused ?? common.WriteJson(context.Response, new NameResponse(Encoding.UTF8.GetString(name)));
     }
 
-    private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request, string name)
+    private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request, byte[] name)
     {
-        ReadOutcome read = await locks.ReadAsync(request.Call, Parameters.IsStale(request.Target));
+        using ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(Parameters.IsStale(request.Target)) { ReadsKeys = true });
         if (KvReadHandler.SetStaleness(context.Response, read) is { } unread)
         {
             return unread;
         }
 
-        // Reading a lock requires read permission for the key with the same name.
-        read.View!.Demand(Encoding.UTF8.GetBytes(name));
-        LocksView view = read.View.Table<LocksView>();
-        if (view.Holder(name) is not { } holder)
+        if (HeldLocks.Find(read.Reader!, name) is not { } held)
         {
             return new Problem(ProblemType.LockNotHeld, "Nobody holds this lock.");
         }
 
-        return common.WriteJson(context.Response, new LockInfo(name, holder.Token, holder.Lease, holder.Owner, view.CountWaiting(name)), read.View.Revision);
+        LockClaimant holder = held.Claimants[0];
+        LockInfo info = new(held.Name, holder.Claim.Token, holder.Claim.Lease, holder.Owner, held.Waiting);
+        return common.WriteJson(context.Response, info, read.Revision);
     }
 }

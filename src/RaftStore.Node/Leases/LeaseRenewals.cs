@@ -1,9 +1,10 @@
 using System.Runtime.InteropServices;
 using RaftStore.Kv.Tables;
+using RaftStore.Node.Jobs;
 using RaftStore.Node.Loop;
 using RaftStore.Node.StateMachine;
 
-namespace RaftStore.Node.Jobs;
+namespace RaftStore.Node.Leases;
 
 /// <summary>Renews leases in the leader's memory, and checkpoints those whose renewals have stopped (ADR 42). Event loop only.</summary>
 /// <remarks>A lease that is <see cref="KvLease.IsRenewedInMemory"/> cannot expire, so the log need not hear of its renewals. A new leader does not know when
@@ -53,17 +54,7 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
         }
 
         KvView view = applier.Store!.Current;
-        return Array.ConvertAll(ids, id =>
-        {
-            if (!_leases.TryGetValue(id, out Renewal? lease))
-            {
-                return new LeaseTime(LoggedMs: -1, view.Table<LeasesView>().Find(id) is { } logged ? view.RemainingMsOf(logged) : 0);
-            }
-
-            bool isRenewable = !_checkpointing.Contains(id);
-            lease.RenewedMs = renews && isRenewable ? ResponseMs : lease.RenewedMs;
-            return new LeaseTime(isRenewable ? lease.LoggedMs : -1, Math.Clamp(lease.RenewedMs + lease.TtlMs - context.NowMs, 0, lease.TtlMs));
-        });
+        return Array.ConvertAll(ids, id => Handle(view, id, renews));
     }
 
     public override void Submit()
@@ -80,7 +71,10 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
 
         if (_term == 0)
         {
-            (_term, _inheritedMs, _nextInherited, _nextCheckMs) = (context.Core.Term, ResponseMs, long.MinValue, context.NowMs);
+            _term = context.Core.Term;
+            _inheritedMs = ResponseMs;
+            _nextInherited = long.MinValue;
+            _nextCheckMs = context.NowMs;
             store.LeaseObserver = Changed;
         }
 
@@ -90,6 +84,24 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
             bool hasMore = _nextInherited is { } fromId ? CheckpointInherited(store, fromId) : CheckpointIdle();
             _nextCheckMs = context.NowMs + (hasMore ? 0 : CheckIntervalMs);
         }
+    }
+
+    private LeaseTime Handle(KvView view, long id, bool renews)
+    {
+        if (!_leases.TryGetValue(id, out Renewal? lease))
+        {
+            KvLease? logged = view.Table<LeasesView>().Find(id);
+            return new LeaseTime(LoggedMs: -1, RemainingMs: logged is null ? 0 : view.RemainingMsOf(logged));
+        }
+
+        bool isRenewable = !_checkpointing.Contains(id);
+        if (renews && isRenewable)
+        {
+            lease.RenewedMs = ResponseMs;
+        }
+
+        long remainingMs = Math.Clamp(lease.RenewedMs + lease.TtlMs - context.NowMs, 0, lease.TtlMs);
+        return new LeaseTime(isRenewable ? lease.LoggedMs : -1, remainingMs);
     }
 
     private void StepDown()
@@ -159,7 +171,9 @@ internal sealed class LeaseRenewals(LoopContext context, JobProposer proposer, A
         }
 
         Renewal lease = CollectionsMarshal.GetValueRefOrAddDefault(_leases, logged.Id, out _) ??= new Renewal();
-        (lease.LoggedMs, lease.TtlMs, lease.RenewedMs) = (logged.RenewedMs, logged.TtlMs, ResponseMs);
+        lease.LoggedMs = logged.RenewedMs;
+        lease.TtlMs = logged.TtlMs;
+        lease.RenewedMs = ResponseMs;
         Requeue(logged.Id, lease);
     }
 

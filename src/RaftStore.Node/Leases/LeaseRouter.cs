@@ -1,7 +1,7 @@
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
 
-namespace RaftStore.Node.Jobs;
+namespace RaftStore.Node.Leases;
 
 /// <summary>Takes requests about leases to the leader's <see cref="LeaseRenewals"/>, and their responses back. It never retries. Event loop only.</summary>
 internal sealed class LeaseRouter(LoopContext context, PeerRpc rpc, LeaseRenewals renewals) : LoopComponent
@@ -45,7 +45,8 @@ internal sealed class LeaseRouter(LoopContext context, PeerRpc rpc, LeaseRenewal
 
     private void Route(LeasesInput input)
     {
-        (NodeId leader, long term) = (context.Core.Leader, context.Core.Term);
+        NodeId leader = context.Core.Leader;
+        long term = context.Core.Term;
         if (leader.IsNone || leader == context.Self)
         {
             Complete(renewals.Handle(term, input.Leases, input.Renews));

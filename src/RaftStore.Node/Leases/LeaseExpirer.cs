@@ -1,8 +1,9 @@
 using RaftStore.Kv.Tables;
+using RaftStore.Node.Jobs;
 using RaftStore.Node.Loop;
 using RaftStore.Node.StateMachine;
 
-namespace RaftStore.Node.Jobs;
+namespace RaftStore.Node.Leases;
 
 /// <summary>Proposes the entries that expire leases and old idempotency results. Expiry goes through the log, so that all nodes agree. Event loop
 /// only.</summary>
@@ -48,9 +49,14 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
                 return NextTick;
             }
 
-            return proposer.IsFree && applier.Store is { } store
-                ? _seenMs + Math.Min(store.ExpiryMs(context.Core.Term) - applier.ClusterTimeMs, store.HasExpiringLeases ? TimeIntervalMs : Never - _seenMs)
-                : Never;
+            if (!proposer.IsFree || applier.Store is not { } store)
+            {
+                return Never;
+            }
+
+            long untilExpiryMs = store.ExpiryMs(context.Core.Term) - applier.ClusterTimeMs;
+            long untilTimeEntryMs = store.HasExpiringLeases ? TimeIntervalMs : Never - _seenMs;
+            return _seenMs + Math.Min(untilExpiryMs, untilTimeEntryMs);
         }
     }
 
@@ -61,7 +67,8 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
         if (!context.IsLeader)
         {
             // A follower's stall is no reason to pause, or leases would never end if every leader failed sooner.
-            _followedMs = _progressMs = context.NowMs;
+            _followedMs = context.NowMs;
+            _progressMs = context.NowMs;
         }
 
         if (context.NowMs - _progressMs > StallMs)
@@ -85,7 +92,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
         // estimated cluster time is too early, leases merely expire later.
         long idleMs = context.NowMs - _seenMs;
         long overdueMs = applier.ClusterTimeMs + idleMs - store.ExpiryMs(context.Core.Term);
-        if (overdueMs >= 0 && context.NowMs >= _pausedUntilMs && !renewals.IsCheckpointing && TryExpire(store, idleMs, overdueMs))
+        if (overdueMs >= 0 && context.NowMs >= _pausedUntilMs && TryExpire(store, idleMs, overdueMs))
         {
             return;
         }
@@ -100,11 +107,15 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     {
         long work = Math.Clamp(MinWork + (overdueMs / OverdueMsPerWork), MinWork, ExpireLeasesCommand.MaxWork);
 
-        // An entry that is not applied yet may grant or renew a lease. That lease ends at least the shortest TTL after the last applied entry.
-        long cutoffMs = store.FindExpiryCutoff(applier.ClusterTimeMs + Math.Min(idleMs, KvLease.MinTtlMs - 1), work, _mayEnd);
+        // The cutoff must come before the end of every lease that a pending entry changes, because nobody has checked when its holder got a response. A
+        // grant or a renewal ends at least the shortest TTL after the last applied entry. A checkpoint may end a lease at its own time.
+        long aheadMs = renewals.IsCheckpointing ? -1 : Math.Min(idleMs, KvLease.MinTtlMs - 1);
+        long cutoffMs = store.FindExpiryCutoff(applier.ClusterTimeMs + aheadMs, work, _mayEnd);
+        if (cutoffMs < Math.Max(0, store.ExpiryMs(context.Core.Term)))
+        {
+            return false;
+        }
 
-        // Without a cutoff, the entry also ends the leases that wait for their TTL behind one that is due.
-        return cutoffMs >= store.ExpiryMs(context.Core.Term)
-            && proposer.TryPropose(new ExpireLeasesCommand(context.Core.Term, work, cutoffMs));
+        return proposer.TryPropose(new ExpireLeasesCommand(context.Core.Term, work, cutoffMs));
     }
 }

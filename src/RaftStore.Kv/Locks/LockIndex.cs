@@ -1,0 +1,126 @@
+using System.Collections.Immutable;
+
+namespace RaftStore.Kv.Locks;
+
+/// <summary>The live keys that are claims on locks, sorted by lock and then by arrival. Immutable, so any thread may read it.</summary>
+/// <remarks>The index follows from the keys, so it is in neither the snapshots nor the state hash. Without it, each fenced write would have to scan the lock's
+/// prefix, which may hold any number of other keys. Finding a claim takes O(log n).</remarks>
+public sealed class LockIndex
+{
+    /// <summary>The longest queue that a lock request may join. A search within a queue ends after this many claims.</summary>
+    public const int MaxQueueLength = 10_000;
+
+    internal static readonly LockIndex Empty = new(
+        ImmutableSortedSet<LockClaim>.Empty.WithComparer(Comparer<LockClaim>.Create(CompareByArrival)),
+        ImmutableSortedSet<LockClaim>.Empty.WithComparer(Comparer<LockClaim>.Create(CompareByOwner)),
+        memoryBytes: 0);
+
+    /// <summary>The memory of a claim without its key: the record, the array's header and the nodes of the trees.</summary>
+    private const int OverheadBytes = 192;
+
+    private readonly ImmutableSortedSet<LockClaim> _claims;
+
+    /// <summary>The claims that have an owner, sorted by owner and then by lock.</summary>
+    private readonly ImmutableSortedSet<LockClaim> _owned;
+
+    private LockIndex(ImmutableSortedSet<LockClaim> claims, ImmutableSortedSet<LockClaim> owned, long memoryBytes)
+    {
+        _claims = claims;
+        _owned = owned;
+        MemoryBytes = memoryBytes;
+    }
+
+    /// <summary>About how many bytes of memory the index takes. They count towards the quota.</summary>
+    internal long MemoryBytes { get; }
+
+    /// <summary>The claim that holds a lock; null if the lock is free.</summary>
+    public LockClaim? Holder(ReadOnlySpan<byte> name)
+    {
+        int start = StartOf(name);
+        if (start == _claims.Count)
+        {
+            return null;
+        }
+
+        LockClaim first = _claims[start];
+        return first.Name.Span.SequenceEqual(name) ? first : null;
+    }
+
+    /// <summary>The number of claims on a lock, including the holder's.</summary>
+    public int QueueLength(ReadOnlySpan<byte> name) => EndOf(name) - StartOf(name);
+
+    /// <summary>The first <see cref="MaxQueueLength"/> claims on a lock: the holder, and then the waiters in order.</summary>
+    public IEnumerable<LockClaim> Queue(ReadOnlySpan<byte> name)
+    {
+        int length = Math.Min(QueueLength(name), MaxQueueLength);
+        return Enumerable.Range(StartOf(name), length).Select(position => _claims[position]);
+    }
+
+    /// <summary>The current version of a claim; null if its key has been deleted since, even if it was then put again.</summary>
+    public LockClaim? Find(LockClaim claim) => _claims.TryGetValue(claim, out LockClaim? current) ? current : null;
+
+    /// <summary>The holder of each lock whose name begins with a prefix, in the order of the names.</summary>
+    public IEnumerable<LockClaim> Holders(ReadOnlyMemory<byte> prefix)
+    {
+        int position = StartOf(prefix.Span);
+        while (position < _claims.Count && _claims[position].Name.Span.StartsWith(prefix.Span))
+        {
+            LockClaim holder = _claims[position];
+            yield return holder;
+            position = EndOf(holder.Name.Span);
+        }
+    }
+
+    /// <summary>An owner's claim on a lock; null if there is none, or if the owner is empty.</summary>
+    internal LockClaim? FindOwned(ReadOnlySpan<byte> name, string owner)
+    {
+        int position = ~_owned.IndexOf(Probe(name, long.MinValue) with { Owner = owner });
+        if (position == _owned.Count)
+        {
+            return null;
+        }
+
+        LockClaim next = _owned[position];
+        return next.Owner == owner && next.Name.Span.SequenceEqual(name) ? next : null;
+    }
+
+    /// <summary>Returns a copy with a claim that the index does not have yet.</summary>
+    internal LockIndex Add(LockClaim claim)
+    {
+        ImmutableSortedSet<LockClaim> owned = string.IsNullOrEmpty(claim.Owner) ? _owned : _owned.Add(claim);
+        return new LockIndex(_claims.Add(claim), owned, MemoryBytes + claim.Key.Length + OverheadBytes);
+    }
+
+    /// <summary>Returns a copy without a claim that the index has. The claim's owner need not be known.</summary>
+    internal LockIndex Remove(LockClaim claim)
+    {
+        LockClaim? stored = Find(claim);
+        KvInvariant.Check(stored is not null, "a lock's key was not in the index");
+        return new LockIndex(_claims.Remove(stored), _owned.Remove(stored), MemoryBytes - claim.Key.Length - OverheadBytes);
+    }
+
+    /// <summary>A claim to search for. No search finds it, because every real claim has a lease.</summary>
+    private static LockClaim Probe(ReadOnlySpan<byte> name, long token) => new(LockClaim.KeyOf(name, lease: 0), Lease: 0, token, ModRevision: 0);
+
+    private static int CompareByOwner(LockClaim left, LockClaim right)
+    {
+        int byOwner = string.CompareOrdinal(left.Owner, right.Owner);
+        return byOwner != 0 ? byOwner : CompareByArrival(left, right);
+    }
+
+    private static int CompareByArrival(LockClaim left, LockClaim right)
+    {
+        int byName = left.Name.Span.SequenceCompareTo(right.Name.Span);
+        if (byName != 0)
+        {
+            return byName;
+        }
+
+        // One transaction can create several claims on a lock. Their leases then decide.
+        return (left.Token, left.Lease).CompareTo((right.Token, right.Lease));
+    }
+
+    private int StartOf(ReadOnlySpan<byte> name) => ~_claims.IndexOf(Probe(name, long.MinValue));
+
+    private int EndOf(ReadOnlySpan<byte> name) => ~_claims.IndexOf(Probe(name, long.MaxValue));
+}

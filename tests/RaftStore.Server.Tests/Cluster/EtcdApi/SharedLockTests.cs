@@ -1,0 +1,186 @@
+using System.Net;
+using System.Net.Http.Json;
+using Grpc.Core;
+using RaftStore.Client;
+using RaftStore.Contracts;
+using RaftStore.Etcd;
+using RaftStore.Simulation;
+using RaftStore.Simulation.Http;
+using RaftStore.Simulation.Machines;
+using static RaftStore.TestKit.EtcdCaller;
+
+namespace RaftStore.Cluster.Tests.EtcdApi;
+
+/// <summary>The HTTP API, the .NET client and etcd's API share their locks and elections. Each test runs in virtual time.</summary>
+public sealed class SharedLockTests
+{
+    private const string Name = "job";
+
+    /// <summary>Long enough for any request that could end to do so.</summary>
+    private static readonly TimeSpan Settling = TimeSpan.FromSeconds(3);
+
+    [Fact]
+    public void Lock_CallersOfEveryKind_GetItInTheOrderOfArrival() => SimulatedCluster.Run(nodes: 3, async cluster =>
+    {
+        GrpcCaller etcd = cluster.Grpc(cluster.Nodes[0]);
+        using HttpClient http = cluster.Http(cluster.Nodes[1]);
+        await using RaftStoreClient client = cluster.Client();
+        await client.PutAsync(Name + "/state", "not a claim");
+
+        LockResponse first = await LockAsync(etcd, await GrantAsync(etcd));
+        Task<HttpResponseMessage> second = http.PostAsJsonAsync("/v1/locks/" + Name, new { ttl = "2s", wait = "1m" });
+        await QueuedAsync(cluster, 2);
+        Task<ILockHandle> third = client.Locks.AcquireAsync(Name);
+        await QueuedAsync(cluster, 3);
+        Task<LockResponse> fourth = LockAsync(etcd, await GrantAsync(etcd));
+        await cluster.DelayAsync(Settling);
+        Assert.False(second.IsCompleted || third.IsCompleted || fourth.IsCompleted);
+
+        await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
+        using HttpResponseMessage granted = await second;
+        LockInfo held = (await granted.Content.ReadFromJsonAsync<LockInfo>())!;
+        Assert.False(third.IsCompleted || fourth.IsCompleted);
+
+        // Nobody renews the second holder's lease.
+        ILockHandle handle = await third;
+        await cluster.DelayAsync(Settling);
+        Assert.True(handle.Fence.Token > held.Token);
+        Assert.False(fourth.IsCompleted);
+
+        await handle.DisposeAsync();
+        await fourth;
+    });
+
+    [Fact]
+    public void Election_DotNetCandidate_IsSeenByEtcdsObserversAndFollowedByEtcdsCandidate() => SimulatedCluster.Run(nodes: 3, async cluster =>
+    {
+        GrpcCaller etcd = cluster.Grpc();
+        await using RaftStoreClient client = cluster.Client();
+        using GrpcStream<LeaderRequest, LeaderResponse> observer = etcd.Open(EtcdMethods.Observe, new LeaderRequest { Name = Bytes(Name) });
+        await cluster.DelayAsync(Settling);
+        await client.PutAsync(Name + "/state", "not a candidate");
+
+        ILeadership leader = await client.Elections.CampaignAsync(Name, "first");
+        CampaignRequest rival = new() { Name = Bytes(Name), Value = Bytes("rival"), Lease = await GrantAsync(etcd) };
+        Task<CampaignResponse> campaign = etcd.CallAsync(EtcdMethods.Campaign, rival);
+        await leader.ProclaimAsync("second");
+        Assert.Equal("second", (await client.GetAsync(Name))!.Value.ToString());
+        await cluster.DelayAsync(Settling);
+        Assert.False(campaign.IsCompleted);
+        await leader.ResignAsync();
+        await campaign;
+
+        foreach (string value in (string[])["first", "second", "rival"])
+        {
+            LeaderResponse? seen = await observer.ReadAsync();
+            Assert.Equal(value, Text(seen!.Kv!.Value));
+        }
+    });
+
+    // Defect: the other call heard that its session had expired.
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Lock_OtherCallWithTheSameLeaseFails_KeepsWaiting(bool isFirstThatFails) => SimulatedCluster.Run(nodes: 1, async cluster =>
+    {
+        GrpcCaller etcd = cluster.Grpc();
+        using HttpClient impatient = cluster.Http();
+        impatient.DefaultRequestHeaders.Add("Grpc-Timeout", "1S");
+        LockResponse holder = await LockAsync(etcd, await GrantAsync(etcd));
+        long lease = await GrantAsync(etcd);
+
+        Task<HttpResponseMessage>? failing = isFirstThatFails ? FailAsync() : null;
+        await QueuedAsync(cluster, isFirstThatFails ? 2 : 1);
+        Task<LockResponse> staying = LockAsync(etcd, lease);
+        await QueuedAsync(cluster, 2);
+        using HttpResponseMessage failed = await (failing ?? FailAsync());
+        await cluster.DelayAsync(Settling);
+        Assert.False(failed.IsSuccessStatusCode || staying.IsCompleted);
+
+        await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = holder.Key });
+        await staying;
+
+        Task<HttpResponseMessage> FailAsync() => impatient.PostAsJsonAsync("/v3/lock/lock", new { name = Bytes(Name), lease });
+    });
+
+    // The later request is the one that may delete the key, so the earlier one must write the key again before it returns the lock.
+    [Fact]
+    public void Lock_LaterCallWithTheSameLeaseLeavesLate_DoesNotReleaseIt() => SimulatedCluster.Run(nodes: 3, async cluster =>
+    {
+        SimulatedMachine cut = cluster.Nodes.First(node => node != cluster.Leader);
+        GrpcCaller etcd = cluster.Grpc(cluster.Leader);
+        LockResponse holder = await LockAsync(etcd, await GrantAsync(etcd));
+        long lease = await GrantAsync(etcd);
+        Task<LockResponse> staying = LockAsync(etcd, lease);
+        await QueuedAsync(cluster, 2);
+        Task<LockResponse> failing = LockAsync(cluster.Grpc(cut), lease);
+        await cluster.DelayAsync(Settling);
+        cluster.Isolate(cut);
+        await Assert.ThrowsAsync<RpcException>(() => failing);
+
+        await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = holder.Key });
+        await staying;
+        cluster.Heal();
+        await cluster.DelayAsync(5 * Settling);
+
+        Assert.Equal(lease, cluster.Leader!.Replica!.View!.Locks.Holder(Bytes(Name).Span)?.Lease);
+    });
+
+    [Fact]
+    public void Lock_WaitTimesOut_LeavesNeitherKeyNorLease() => SimulatedCluster.Run(nodes: 1, async cluster =>
+    {
+        GrpcCaller etcd = cluster.Grpc();
+        using HttpClient http = cluster.Http();
+        await LockAsync(etcd, await GrantAsync(etcd));
+
+        using HttpResponseMessage refused = await http.PostAsJsonAsync("/v1/locks/" + Name, new { ttl = "1h", wait = "1s" });
+
+        Assert.Equal(HttpStatusCode.Conflict, refused.StatusCode);
+        Assert.Single((await http.GetFromJsonAsync<LeaseList>("/v1/leases"))!.Leases);
+        await QueuedAsync(cluster, 1);
+    });
+
+    [Fact]
+    public void Lock_AllItsKeysAreDeleted_HolderIsToldAndWaiterAsksAgain() => SimulatedCluster.Run(nodes: 3, async cluster =>
+    {
+        await using RaftStoreClient client = cluster.Client();
+        await using ILockHandle held = await client.Locks.AcquireAsync(Name);
+        Task<ILockHandle> waiting = client.Locks.AcquireAsync(Name);
+        await cluster.DelayAsync(2 * Settling);
+
+        await client.DeleteRangeAsync(KeyRange.Prefix(Name + "/"));
+
+        await using ILockHandle next = await waiting;
+        await cluster.DelayAsync(2 * Settling);
+        Assert.True(held.Lost.IsCancellationRequested);
+        Assert.False(next.Lost.IsCancellationRequested);
+    });
+
+    [Fact]
+    public void Revert_OfALocksPrefix_NeitherRestoresNorDeletesAClaim() => SimulatedCluster.Run(nodes: 1, async cluster =>
+    {
+        using HttpClient http = cluster.Http();
+        await using RaftStoreClient client = cluster.Client();
+        ILockHandle former = await client.Locks.AcquireAsync(Name);
+        await former.DisposeAsync();
+        await using ILockHandle held = await client.Locks.AcquireAsync(Name);
+
+        using HttpResponseMessage reverted = await http.PostAsJsonAsync($"/v1/revert?prefix={Name}/", new { to = $"{former.Fence.Token}" });
+
+        Assert.Equal(HttpStatusCode.OK, reverted.StatusCode);
+        ListResult left = await client.ListAsync(KeyRange.Prefix(Name + "/"));
+        Assert.Equal(held.Fence.Token, Assert.Single(left.Entries).CreateRevision);
+    });
+
+    private static async Task<long> GrantAsync(GrpcCaller etcd)
+    {
+        LeaseGrantResponse lease = await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Ttl = 3600 });
+        return lease.Id;
+    }
+
+    private static Task<LockResponse> LockAsync(GrpcCaller etcd, long lease) =>
+        etcd.CallAsync(EtcdMethods.Lock, new LockRequest { Name = Bytes(Name), Lease = lease });
+
+    private static Task QueuedAsync(SimulatedCluster cluster, int claims) =>
+        cluster.UntilAsync(() => cluster.Leader!.Replica!.View!.Locks.QueueLength(Bytes(Name).Span) == claims);
+}
