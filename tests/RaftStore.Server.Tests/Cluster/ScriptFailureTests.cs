@@ -170,7 +170,8 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         string said = await process.StandardError.ReadToEndAsync();
         await process.WaitForExitAsync();
 
-        Assert.Equal("Cannot write to /proc/raftstore: set DATA_DIR to another directory.\n", said);
+        // The script may first say that it waits for another test's build.
+        Assert.EndsWith("Cannot write to /proc/raftstore: set DATA_DIR to another directory.\n", said, StringComparison.Ordinal);
         Assert.Equal(2, process.ExitCode);
     }
 

@@ -96,6 +96,13 @@ public sealed class NodeClient : IDisposable
     /// <summary>Whether it serves linearizable reads.</summary>
     public Task<bool> IsReadyAsync() => IsOkAsync("/readyz");
 
+    /// <summary>Whether it names a leader in its responses. The node must be running.</summary>
+    public async Task<bool> HasLeaderAsync()
+    {
+        using HttpResponseMessage response = await _http.GetAsync("/v1/status");
+        return response.Headers.Contains("RaftStore-Leader");
+    }
+
     /// <summary>Whether its process responds.</summary>
     public Task<bool> IsAliveAsync() => IsOkAsync("/livez");
 

@@ -112,8 +112,13 @@ public sealed class RestoreFollowerTests
         await using ILockHandle held = await running.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromHours(1) });
         await running.PutAsync("k", "before");
         TestNode recovered = await cluster.LeaderAsync();
+        TestNode[] followers = [.. cluster.Nodes.Where(node => node != recovered)];
+        await cluster.HoldsAsync("the survivor knows the leader", followers[1].Http.HasLeaderAsync);
+        followers[0].Kill();
         recovered.Kill();
-        cluster.Nodes.First(node => node != recovered).Kill();
+
+        // As long as the survivor names a leader, a new client cannot tell the recovered cluster from a clone, and refuses it.
+        await cluster.HoldsAsync("the survivor has lost its leader", async () => !await followers[1].Http.HasLeaderAsync());
 
         using IRunningProgram recovery = cluster.Launcher.Start(["recover", "--data", recovered.DataPath]);
         Assert.Equal(0, await recovery.ExitCodeAsync());
