@@ -56,6 +56,10 @@ round() {
     {"txn":{"success":[{"get":{"prefix":"plain/","limit":3}}]}}]}' "Idempotency-Key: txn-$1"
   call root POST /v3/kv/put '{"key":"dHhuL2E=","ignore_value":true}'
 
+  # A counter that is created with a ttl and kept, and a value that is no number.
+  call ada POST "/v1/increment?key=ada/count$1#[1-2]" '{"amount":-3,"ttl":"87600h"}'
+  call root POST "/v1/increment?key=plain/$1/2" '{}'
+
   # A lease with somebody else's key, revoked by its owner.
   call ada POST /v1/leases '{"ttl":"87600h","id":"'"$1"'1"}'
   call ada PUT "/v1/kv/ada/leased/$1?lease=${1}1" hers

@@ -42,8 +42,6 @@ public interface IRaftStoreClient : IAsyncDisposable, IDisposable
 
     /// <summary>Adds to a number atomically, and keeps the key's lease or remaining TTL. The number is stored as decimal text. A missing key counts as
     /// 0.</summary>
-    /// <remarks>This takes one round trip if the key is new or this client was the last to change it. Concurrent increments of one key share a transaction and
-    /// its revision. A call that waits for an earlier transaction can take up to twice <see cref="RaftStoreClientOptions.Timeout"/>.</remarks>
     /// <returns>The number after this increment.</returns>
     /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.NotANumber"/> or <see cref="RaftStoreErrorCode.Overflow"/>.</exception>
     Task<long> IncrementAsync(ByteSequence key, long amount = 1, IncrementOptions? options = null, CancellationToken cancellationToken = default);

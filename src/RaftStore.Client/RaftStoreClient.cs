@@ -8,7 +8,6 @@ public sealed class RaftStoreClient : IRaftStoreClient
     private readonly ClientContext _context;
     private readonly RequestRunner _runner;
     private readonly GetBatcher _gets;
-    private readonly Incrementer _increments;
     private readonly LeaseKeeper _keeper;
     private readonly HistoryClient _history;
     private readonly Lazy<Task> _closing;
@@ -34,7 +33,6 @@ public sealed class RaftStoreClient : IRaftStoreClient
             .ForEach(handler => _context.RunCallback(nameof(StateChanged), () => handler(this, change)));
         _gets = new GetBatcher(_context, _runner, (key, timeout, caller) => SendGetAsync(key, options: null, timeout, caller));
         _keeper = new LeaseKeeper(_context, _runner);
-        _increments = new Incrementer(_context, this);
         _runner.Restores.Superseded += _keeper.LoseAll;
         _history = new HistoryClient(_context, _runner);
         _closing = new Lazy<Task>(CloseAsync);
@@ -126,8 +124,21 @@ public sealed class RaftStoreClient : IRaftStoreClient
     }
 
     /// <inheritdoc/>
-    public Task<long> IncrementAsync(ByteSequence key, long amount = 1, IncrementOptions? options = null, CancellationToken cancellationToken = default) =>
-        _increments.IncrementAsync(key, amount, options, cancellationToken);
+    public async Task<long> IncrementAsync(ByteSequence key, long amount = 1, IncrementOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        string? ttl = null;
+        if (options?.InitialTtl is { } initialTtl)
+        {
+            ArgumentOutOfRangeException.ThrowIfLessThan(initialTtl, TimeSpan.FromSeconds(1), nameof(options));
+            ttl = ApiDuration.Format(initialTtl);
+        }
+
+        string target = RequestTarget.Of("/v1/increment", KeyRange.Only(key)).ToString();
+        ApiRequest request = Write("increment", HttpMethod.Post, target, body: default, WriteCondition.None, idempotencyKey: null, options?.Fence)
+            .WithJson(new IncrementRequest(amount, ttl), ApiJson.Default.IncrementRequest);
+        ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
+        return response.Read(ApiJson.Default.IncrementResponse).Value;
+    }
 
     /// <inheritdoc/>
     public async Task<DeleteResult> DeleteAsync(ByteSequence key, DeleteOptions? options = null, CancellationToken cancellationToken = default) =>

@@ -21,6 +21,8 @@ namespace RaftStore.Contracts;
 [JsonSerializable(typeof(DiffResponse))]
 [JsonSerializable(typeof(RevertRequest))]
 [JsonSerializable(typeof(RevertResponse))]
+[JsonSerializable(typeof(IncrementRequest))]
+[JsonSerializable(typeof(IncrementResponse))]
 [JsonSerializable(typeof(CompactRequest))]
 [JsonSerializable(typeof(BumpRevisionRequest))]
 [JsonSerializable(typeof(CompactResponse))]

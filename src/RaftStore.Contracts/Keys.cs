@@ -62,6 +62,16 @@ public sealed record WatchMessage(long Revision = 0, IReadOnlyList<WatchEvent>? 
 /// <param name="Prev">With <c>prev=true</c>: the replaced or deleted item, if there was one.</param>
 public sealed record WatchEvent(string Type, KvItem Item, KvItem? Prev = null);
 
+/// <summary>The body of <c>POST /v1/increment</c>.</summary>
+/// <param name="Amount">What to add; it may be negative.</param>
+/// <param name="Ttl">The key's time to live if this request creates it: a duration of at least <c>1s</c>.</param>
+public sealed record IncrementRequest(long Amount = 1, string? Ttl = null);
+
+/// <summary>The response to <c>POST /v1/increment</c>.</summary>
+/// <param name="Revision">The revision that the increment created.</param>
+/// <param name="Value">The number after the increment.</param>
+public sealed record IncrementResponse(long Revision, long Value);
+
 /// <summary>The body of <c>POST /v1/compact</c>.</summary>
 /// <param name="Revision">The oldest revision to keep readable.</param>
 public sealed record CompactRequest(long Revision);

@@ -68,7 +68,8 @@ internal sealed class QueueClient(IRaftStoreClient client, LockOptions options, 
     public async Task<bool> TryUpgradeAsync(string queue, ILockHandle claim, TimeSpan timeout, CancellationToken caller)
     {
         using CancellationTokenSource expiry = new(timeout, clock);
-        (QueueRule rule, QueueRule reader) = (QueueRule.Upgrade(queue), QueueRule.Read(queue));
+        QueueRule rule = QueueRule.Upgrade(queue);
+        QueueRule reader = QueueRule.Read(queue);
         string key = rule.KeyPrefix + newId();
         Task<TxnResult>? put = null;
         bool isUpgraded = false;

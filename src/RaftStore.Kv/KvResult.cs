@@ -77,6 +77,12 @@ public enum KvStatus : byte
     /// <summary>The prefix of a revert has changed since its preview; nothing changed. <see cref="KvResult.Version"/> is reused for the revision of such a
     /// change.</summary>
     RangeChanged = 23,
+
+    /// <summary>An increment found a value that is not a decimal 64-bit integer; nothing changed.</summary>
+    NotANumber = 24,
+
+    /// <summary>The result of an increment does not fit into a 64-bit integer; nothing changed.</summary>
+    Overflow = 25,
 }
 
 /// <summary>A lease that was granted or renewed.</summary>
@@ -234,7 +240,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     private static bool TryRead(ref ReadOnlySpan<byte> source, int depthLeft, out KvResult result)
     {
         result = default;
-        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.RangeChanged || source[2] > 3 || source[3] > 1)
+        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.Overflow || source[2] > 3 || source[3] > 1)
         {
             return false;
         }

@@ -106,7 +106,8 @@ internal sealed class BlockingRenewer(ClientContext context, RequestRunner runne
         }
 
         var options = (SslClientAuthenticationOptions)Copy(PemFiles.Of(context.Options.Tls)?.Current(context.Log) ?? context.Options.Tls ?? new());
-        (options.TargetHost, options.ApplicationProtocols) = (address.IdnHost, [SslApplicationProtocol.Http11]);
+        options.TargetHost = address.IdnHost;
+        options.ApplicationProtocols = [SslApplicationProtocol.Http11];
         SslStream secure = new(plain);
         secure.AuthenticateAsClient(options);
         return secure;

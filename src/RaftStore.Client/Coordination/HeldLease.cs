@@ -44,7 +44,12 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     /// <param name="sentAt">When the request that created the lease was first sent.</param>
     public HeldLease(ClientContext context, RequestRunner runner, LeaseKeeper keeper, long id, TimeSpan ttl, TimeSpan sentAt)
     {
-        (_context, _runner, _keeper, Id, _ttl, _renewedAt) = (context, runner, keeper, id, ttl, sentAt);
+        _context = context;
+        _runner = runner;
+        _keeper = keeper;
+        Id = id;
+        _ttl = ttl;
+        _renewedAt = sentAt;
         _release = new Lazy<Task>(ReleaseAsync);
         _timer = context.CreateTimer(() => _ = RenewInBackgroundAsync());
         Schedule(TimeSpan.Zero);
@@ -139,7 +144,8 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
     {
         lock (_gate)
         {
-            (_renewedAt, _lastError) = (ClientContext.Max(_renewedAt, sentAt), null);
+            _renewedAt = ClientContext.Max(_renewedAt, sentAt);
+            _lastError = null;
         }
     }
 
@@ -160,7 +166,8 @@ internal sealed class HeldLease : ILeaseHandle, ILeaseBackedHandle
         lock (_gate)
         {
             bool isFirst = !_hasEnded;
-            (wasActive, _hasEnded) = (_isActive, true);
+            wasActive = _isActive;
+            _hasEnded = true;
             _timer.Dispose();
             return isFirst;
         }

@@ -152,7 +152,10 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
             {
                 if (lease.Remaining is { Ticks: > 0 } remaining)
                 {
-                    sleep = remaining < sleep ? remaining + TimeSpan.FromMilliseconds(1) : sleep;
+                    if (remaining < sleep)
+                    {
+                        sleep = remaining + TimeSpan.FromMilliseconds(1);
+                    }
                 }
                 else
                 {

@@ -12,7 +12,11 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         options ??= new LockOptions();
-        wait = wait == Timeout.InfiniteTimeSpan || wait > RaftStoreClientOptions.MaxTime ? TimeSpan.MaxValue : wait;
+        if (wait == Timeout.InfiniteTimeSpan || wait > RaftStoreClientOptions.MaxTime)
+        {
+            wait = TimeSpan.MaxValue;
+        }
+
         ArgumentOutOfRangeException.ThrowIfLessThan(wait, TimeSpan.Zero);
 
         ApiRequest? request = null;

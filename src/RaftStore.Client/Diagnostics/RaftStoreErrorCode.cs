@@ -107,6 +107,8 @@ internal static class ErrorCodes
         (_, ErrorTypes.Prefix + "session-expired") => RaftStoreErrorCode.SessionExpired,
         (_, ErrorTypes.Prefix + "result-forgotten") => RaftStoreErrorCode.ResultForgotten,
         (_, ErrorTypes.Prefix + "no-leader") => RaftStoreErrorCode.NoLeader,
+        (_, ErrorTypes.Prefix + "not-a-number") => RaftStoreErrorCode.NotANumber,
+        (_, ErrorTypes.Prefix + "overflow") => RaftStoreErrorCode.Overflow,
         (400 or 405 or 415 or 431, _) => RaftStoreErrorCode.InvalidRequest,
         (401, _) => RaftStoreErrorCode.Unauthenticated,
         (403, _) => RaftStoreErrorCode.Forbidden,

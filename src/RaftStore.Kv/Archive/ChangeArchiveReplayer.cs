@@ -42,7 +42,9 @@ public sealed class ChangeArchiveReplayer
     public ChangeArchiveReplayer(KvStore store, ReplayTarget target)
     {
         (_store, _state, _target) = (store, store.State, target);
-        (_tablesIndex, _covered, _applied) = (_state.AppliedIndex, _state.Revision, _state.Revision);
+        _tablesIndex = _state.AppliedIndex;
+        _covered = _state.Revision;
+        _applied = _state.Revision;
         _state.Tables.Get<LoginTable>().Clear();
 
         // The replay does not advance cluster time, so the backup's clocks would misplace the replayed revisions.
@@ -195,7 +197,8 @@ public sealed class ChangeArchiveReplayer
                     return false;
                 }
 
-                (KeysInDoubt, isDated) = ((_covered, change.Revision), change.Attribution.IsKnown);
+                KeysInDoubt = (_covered, change.Revision);
+                isDated = change.Attribution.IsKnown;
             }
         }
 

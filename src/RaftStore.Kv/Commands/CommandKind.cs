@@ -24,9 +24,6 @@ internal abstract class CommandKind
     /// <inheritdoc cref="ICommand{TSelf}.IsRequest"/>
     internal abstract bool IsRequest { get; }
 
-    /// <inheritdoc cref="ICommand{TSelf}.Layer"/>
-    internal abstract int Layer { get; }
-
     /// <summary>Whether a caller may send a command that has passed <see cref="Check"/>; see <see cref="ICommand{TSelf}.IsAllowed"/>.</summary>
     internal abstract bool IsAllowed(ReadOnlySpan<byte> bytes, AccountPermissions permissions, KvState? state);
 
@@ -54,8 +51,6 @@ internal sealed class CommandKind<TCommand> : CommandKind
     internal override bool IsOperation => TCommand.IsOperation;
 
     internal override bool IsRequest => TCommand.IsRequest;
-
-    internal override int Layer => TCommand.Layer;
 
     internal override bool IsAllowed(ReadOnlySpan<byte> bytes, AccountPermissions permissions, KvState? state) =>
         permissions.IsUnrestricted || (TCommand.Read(bytes, out TCommand command) is null && command.IsAllowed(permissions, state));

@@ -18,17 +18,16 @@ internal static class CommandRegistry
         new CommandKind<ExpireLeasesCommand>(),
         new CommandKind<AcquireLockCommand>(),
         new CommandKind<ReleaseLockCommand>(),
-        new CommandKind<FencedCommand>(),
-        new CommandKind<IdempotentCommand>(),
+        new CommandKind<GuardedCommand>(),
         new CommandKind<ChangeAuthCommand>(),
         new CommandKind<LoginCommand>(),
-        new CommandKind<AuthorizedCommand>(),
         new CommandKind<UpgradeRulesCommand>(),
         new CommandKind<BumpRevisionCommand>(),
         new CommandKind<SetQuotaCommand>(),
         new CommandKind<SetClockCommand>(),
         new CommandKind<RevertCommand>(),
         new CommandKind<CheckpointLeasesCommand>(),
+        new CommandKind<IncrementCommand>(),
     ]);
 
     /// <summary>Validates a command. Returns the error, or null.</summary>

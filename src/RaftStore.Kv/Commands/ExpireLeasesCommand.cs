@@ -62,7 +62,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
     KvResult ICommand<ExpireLeasesCommand>.Apply(ApplyContext entry)
     {
         KvState state = entry.State;
-        state.Results.ForgetUpTo(state.ClusterTimeMs - IdempotentCommand.RememberedMs, MaxWork);
+        state.Results.ForgetUpTo(state.ClusterTimeMs - Idempotency.RememberedMs, MaxWork);
         state.Attribute(Attribution.LeaseExpiry);
         if (state.Leases.Term == Term)
         {

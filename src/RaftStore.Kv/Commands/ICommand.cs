@@ -20,10 +20,6 @@ internal interface ICommand<TSelf>
     /// <summary>True if the command can be an operation of a transaction.</summary>
     static virtual bool IsOperation => false;
 
-    /// <summary>The nesting level of a wrapper command; 0 if this command cannot wrap another. A wrapper command can wrap only commands with a lower nesting
-    /// level.</summary>
-    static virtual int Layer => 0;
-
     /// <summary>True if clients may send the command. False for commands that only the leader proposes, and for commands that occur only inside a
     /// transaction.</summary>
     static virtual bool IsRequest => true;

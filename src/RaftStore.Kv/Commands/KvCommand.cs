@@ -24,6 +24,10 @@ public static class KvCommand
     public static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions permissions) =>
         CommandRegistry.Find(command)!.IsAllowed(command, permissions, state: null);
 
+    /// <summary>Reports each key or range that a valid command reads or writes.</summary>
+    public static void VisitKeys(ReadOnlySpan<byte> command, Action<KeyRange, KeyAccess> visitor) =>
+        IsAllowed(command, AccountPermissions.All.WithObserver(visitor));
+
     /// <summary>Describes a command in one line, such as <c>Put jobs/7</c>: its kind and its first keys, percent-encoded. Values are never included.</summary>
     public static string Describe(ReadOnlySpan<byte> command)
     {
@@ -32,11 +36,13 @@ public static class KvCommand
             return command.IsEmpty ? "NoOp" : $"Unknown: {error}";
         }
 
-        command = CommandLayout.TryRead(command, out AuthorizedCommand authorized) ? authorized.Inner : command;
-        command = CommandLayout.TryRead(command, out IdempotentCommand idempotent) ? idempotent.Inner : command;
-        command = CommandLayout.TryRead(command, out FencedCommand fenced) ? fenced.Inner : command;
+        if (CommandLayout.TryRead(command, out GuardedCommand guarded))
+        {
+            command = guarded.Inner;
+        }
+
         List<KeyRange> ranges = [];
-        IsAllowed(command, AccountPermissions.All.WithObserver((range, _) => ranges.Add(range)));
+        VisitKeys(command, (range, _) => ranges.Add(range));
         string[] keys = [.. ranges.Select(range => Printable(range.Start.Span)).Distinct()];
         return string.Join(' ', [CommandRegistry.Find(command)!.Name, .. keys.Take(3), .. keys.Length > 3 ? ["..."] : Array.Empty<string>()]);
 
@@ -45,7 +51,7 @@ public static class KvCommand
     }
 
     /// <summary>The number of the account that sent a valid command; 0 for none.</summary>
-    public static long AccountOf(ReadOnlySpan<byte> command) => CommandLayout.TryRead(command, out AuthorizedCommand authorized) ? authorized.Account : 0;
+    public static long AccountOf(ReadOnlySpan<byte> command) => CommandLayout.TryRead(command, out GuardedCommand guarded) ? guarded.Account : 0;
 
     /// <summary>True if the command can make the store larger.</summary>
     public static bool MayGrow(ReadOnlySpan<byte> command) => CommandRegistry.Find(command)?.MayGrow(command) == true;

@@ -39,7 +39,8 @@ public sealed class StateImporter : IDisposable
     /// <param name="readBlock">Returns the annex's next bytes, or nothing at its end. They must stay valid until the next call.</param>
     public void UseAnnex(Func<ReadOnlyMemory<byte>> readBlock)
     {
-        (_annex, _state.Rules) = (readBlock, RulesVersion.None);
+        _annex = readBlock;
+        _state.Rules = RulesVersion.None;
         Require(Take(StateAnnex.Magic.Length).AsSpan().SequenceEqual(StateAnnex.Magic), "RaftStore's part has an unknown format");
         _header = SnapshotFormat.ReadHeader(Take(SnapshotFormat.HeaderBytes), out int tables, out _hash);
         for (; tables > 0; tables--)
@@ -108,7 +109,8 @@ public sealed class StateImporter : IDisposable
             "a key is repeated, or its lease does not exist");
         _state.Versions.Append(was, item.Key, _checksOnly ? [] : item.Value, stamp, isEvent: false);
         _totals.Add(item, replacedBytes: 0);
-        (_totals.Keys, _lastModRevision) = (_totals.Keys + 1, Math.Max(_lastModRevision, modRevision));
+        _totals.Keys = _totals.Keys + 1;
+        _lastModRevision = Math.Max(_lastModRevision, modRevision);
     }
 
     /// <summary>Ends the import. With an annex, checks that the state is the one that was exported.</summary>
@@ -206,7 +208,11 @@ public sealed class StateImporter : IDisposable
 
     private ReadOnlySpan<byte> TakeUpTo(int length)
     {
-        _block = _block.IsEmpty ? _annex!() : _block;
+        if (_block.IsEmpty)
+        {
+            _block = _annex!();
+        }
+
         Require(!_block.IsEmpty, "RaftStore's part ends too early");
         ReadOnlySpan<byte> taken = _block.Span[..Math.Min(length, _block.Length)];
         _block = _block[taken.Length..];

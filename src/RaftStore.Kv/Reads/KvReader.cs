@@ -51,7 +51,9 @@ public sealed class KvReader : IDisposable
 
     internal KvReader(KvView view, ReaderKind kind, long firstChange)
     {
-        (View, Kind, FirstChange) = (view, kind, firstChange);
+        View = view;
+        Kind = kind;
+        FirstChange = firstChange;
         _registration = new LinkedListNode<KvReader>(this);
         view.Readers.Add(_registration);
     }
@@ -86,7 +88,8 @@ public sealed class KvReader : IDisposable
     {
         using StoreLock.LockScope scope = Enter(key, revision);
         KvItemSpan found = Store.Find(key, ChangeId.EndOf(revision)) is { IsTombstone: false } version ? version.AsSpan() : default;
-        (valueBytes, attribution) = (found.ValueLength, found.Stamp.Attribution);
+        valueBytes = found.ValueLength;
+        attribution = found.Stamp.Attribution;
         item = found.Version == 0 ? default : (valueBytes > maxValueBytes ? found.WithoutValue() : found).ToItem();
         return found.Version > 0;
     }
@@ -207,7 +210,8 @@ public sealed class KvReader : IDisposable
     /// <summary>True if this reader has read anything since the last call.</summary>
     internal bool TakeProgress()
     {
-        (bool had, _hasProgress) = (_hasProgress, false);
+        bool had = _hasProgress;
+        _hasProgress = false;
         return had;
     }
 

@@ -128,7 +128,8 @@ public sealed class KvSnapshotLoader
     public void Abandon()
     {
         _state?.Versions.Dispose();
-        (_state, _part) = (null, SnapshotSection.Refused);
+        _state = null;
+        _part = SnapshotSection.Refused;
     }
 
     /// <summary>Returns the loaded state.</summary>
@@ -242,7 +243,10 @@ public sealed class KvSnapshotLoader
         }
 
         key.CopyTo(_lastKey);
-        (_lastKeyBytes, _previous, _previousVersion, _previousBytes) = (_keyBytes, default, null, 0);
+        _lastKeyBytes = _keyBytes;
+        _previous = default;
+        _previousVersion = null;
+        _previousBytes = 0;
         _totals.Keys++;
         Expect(SnapshotSection.VersionHeader, _numbers, SnapshotFormat.VersionHeaderBytes);
     }
@@ -281,7 +285,8 @@ public sealed class KvSnapshotLoader
         bool isCompressed = SnapshotFormat.IsCompressed(_numbers);
         KvItemSpan version = new(isCompressed ? Decompress(stored) : stored, _keyBytes, _stamp);
         _totals.Add(version, _previousBytes);
-        (_previous, _previousBytes) = (_stamp, _stamp.IsTombstone ? 0 : version.Length);
+        _previous = _stamp;
+        _previousBytes = _stamp.IsTombstone ? 0 : version.Length;
         if (!_checksOnly)
         {
             VersionStore store = _state!.Versions;

@@ -305,10 +305,15 @@ internal sealed class KvState
 
             if (oldest.ModRevision != DroppedRevision)
             {
-                (_droppedBytes, HasDroppedRevision) = (0, true);
+                _droppedBytes = 0;
+                HasDroppedRevision = true;
             }
 
-            EvictedRevision = oldest.ModRevision > CompactedRevision && IsHistoryTooLarge ? oldest.ModRevision : EvictedRevision;
+            if (oldest.ModRevision > CompactedRevision && IsHistoryTooLarge)
+            {
+                EvictedRevision = oldest.ModRevision;
+            }
+
             DroppedRevision = oldest.ModRevision;
             Clock.NoteDropped(oldest.Stamp.ClusterTimeMs);
             CompactedRevision = Math.Max(CompactedRevision, DroppedRevision);

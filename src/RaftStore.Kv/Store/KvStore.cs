@@ -108,7 +108,7 @@ public sealed class KvStore : IDisposable
         }
 
         long oldestResultMs = _state.Results.OldestMs;
-        return Math.Min(_state.Leases.FirstEndMs, oldestResultMs == long.MaxValue ? long.MaxValue : oldestResultMs + IdempotentCommand.RememberedMs);
+        return Math.Min(_state.Leases.FirstEndMs, oldestResultMs == long.MaxValue ? long.MaxValue : oldestResultMs + Idempotency.RememberedMs);
     }
 
     /// <summary>Finds a value for <see cref="ExpireLeasesCommand.CutoffMs"/> that spares the first lease that may not end yet. Apply thread only.</summary>

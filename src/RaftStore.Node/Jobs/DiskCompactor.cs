@@ -79,8 +79,8 @@ internal sealed class DiskCompactor(LoopContext context, PeerRpc rpc, JobPropose
 
     private void Compact(KvView view)
     {
-        ReadOnlyMemory<byte> command = CompactCommand.Encode(view.MiddleRevision);
-        command = view.Table<AuthView>().IsEnabled ? AuthorizedCommand.Encode(AuthAccount.ClusterNumber, command.Span) : command;
+        long account = view.Table<AuthView>().IsEnabled ? AuthAccount.ClusterNumber : 0;
+        ReadOnlyMemory<byte> command = GuardedCommand.Encode(account, CompactCommand.Encode(view.MiddleRevision));
         if (proposer.TryPropose(command, freesSpace: true))
         {
             context.DiskCompactedRevision = view.MiddleRevision;

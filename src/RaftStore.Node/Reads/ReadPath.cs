@@ -222,7 +222,11 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
     private void Finish(ReadWaiter read, RefusalReason reason)
     {
         // Refuse even a confirmed read while the state is corrupt or a snapshot is being loaded.
-        reason = reason == RefusalReason.None ? context.StateRefusal : reason;
+        if (reason == RefusalReason.None)
+        {
+            reason = context.StateRefusal;
+        }
+
         context.Counters.ConfirmedReads += reason == RefusalReason.None ? 1 : 0;
         read.Trace?.End(reason);
         context.Deadlines.Remove(read);

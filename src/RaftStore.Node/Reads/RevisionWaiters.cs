@@ -78,7 +78,11 @@ internal sealed class RevisionWaiters(LoopContext context)
     private void Finish(ReadWaiter read, RefusalReason reason)
     {
         // Even if the awaited revision is applied, refuse the read while the state is corrupt or a snapshot is being loaded.
-        reason = reason == RefusalReason.None ? context.StateRefusal : reason;
+        if (reason == RefusalReason.None)
+        {
+            reason = context.StateRefusal;
+        }
+
         context.Deadlines.Remove(read);
         context.ReleaseWaiter();
         context.Completions.Add(read, reason);

@@ -1,5 +1,4 @@
 using RaftStore.Kv.Tables;
-using RaftStore.Node.Leases;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Writes;
 

@@ -23,7 +23,9 @@ public static class WatchHistory
     public static (long Revision, long NeededBytes) Read(KvReader reader, WatchQuery query, long after, List<WatchMessage> into, long maxBytes = PieceBytes)
     {
         WatchMessage message = new(after);
-        (long doneBytes, long messageBytes, int changes) = (0, 0, 0);
+        long doneBytes = 0;
+        long messageBytes = 0;
+        int changes = 0;
         bool isComplete = reader.VisitChanges(after, (in KvChangeSpan change) =>
         {
             if (change.Item.ModRevision != message.Revision)
@@ -61,7 +63,8 @@ public static class WatchHistory
             if (fits && messageBytes > 0)
             {
                 into.Add(message);
-                (doneBytes, messageBytes) = (doneBytes + messageBytes, 0);
+                doneBytes = doneBytes + messageBytes;
+                messageBytes = 0;
             }
 
             return fits;

@@ -348,7 +348,11 @@ internal sealed class WritePath : LoopComponent
 
         // A large value may be refused while other puts still work, so it raises no alarm.
         bool isDiskFull = outcome.Reason == RefusalReason.DiskFull && write.Command.Length <= EntryBatch.SealBytes;
-        _context.DiskRefusalMs = isDiskFull ? _context.NowMs : _context.DiskRefusalMs;
+        if (isDiskFull)
+        {
+            _context.DiskRefusalMs = _context.NowMs;
+        }
+
         write.Trace?.End(outcome.Reason);
         _context.Deadlines.Remove(write);
         _context.ReleaseBytes(write);

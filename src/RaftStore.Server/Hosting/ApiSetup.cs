@@ -72,6 +72,7 @@ internal static class ApiSetup
         app.Create<LeaseEndpoints>().Map(app);
         app.Create<LockEndpoints>().Map(app);
         app.Create<SettingsEndpoint>().Map(app);
+        app.Create<IncrementEndpoint>().Map(app);
         app.Create<CompactEndpoint>().Map(app);
         app.Create<RevisionBumpEndpoint>().Map(app);
         app.Create<SnapshotEndpoint>().Map(app);

@@ -42,10 +42,10 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next) : GuardMiddlewa
             return new Problem(ProblemType.InvalidRequest, $"The header {header} only applies to writes of the store. Leave it out.");
         }
 
-        if (hasKey && !IdempotentCommand.IsKey(key.ToString()))
+        if (hasKey && !Idempotency.IsKey(key.ToString()))
         {
             return new Problem(ProblemType.InvalidRequest,
-                $"{KeyHeader} must have 1 to {IdempotentCommand.MaxKeyLength} visible ASCII characters and no space.");
+                $"{KeyHeader} must have 1 to {Idempotency.MaxKeyLength} visible ASCII characters and no space.");
         }
 
         long acknowledged = 0;

@@ -97,7 +97,8 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
     /// write another extension to the Raft log.</summary>
     private void Extend(ValidatedToken known)
     {
-        (long nowMs, long extendedMs) = (NowMs, Volatile.Read(ref known.ExtendedMs));
+        long nowMs = NowMs;
+        long extendedMs = Volatile.Read(ref known.ExtendedMs);
         long expiresMs = nowMs + settings.LoginMs + (settings.LoginMs / 8);
         if (extendedMs < nowMs + settings.LoginMs && Interlocked.CompareExchange(ref known.ExtendedMs, expiresMs, extendedMs) == extendedMs)
         {
@@ -107,7 +108,7 @@ internal sealed class Authenticator(ReplicaHost host, Authorizer permissions, Pa
         async Task ProposeAsync()
         {
             LoginCommand command = LoginCommand.Extend(new LoginSession(known.Hash, known.Caller.Account, known.Caller.SecretRevision, expiresMs));
-            ReadOnlyMemory<byte> acting = AuthorizedCommand.Encode(Caller.Cluster.Account, command.Encode().Span);
+            ReadOnlyMemory<byte> acting = GuardedCommand.Encode(Caller.Cluster.Account, command.Encode());
             if ((await host.StartedReplica.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty != WriteCertainty.Applied)
             {
                 Volatile.Write(ref known.ExtendedMs, extendedMs);

@@ -101,6 +101,8 @@ internal static class OutcomeMapper
             $"The store is only at revision {result.Revision}.")
         { StoreRevision = result.Revision },
         KvStatus.KeyNotFound => new Problem(ProblemType.KeyNotFound, "The key does not exist, so it has no value or lease to keep. Nothing was done."),
+        KvStatus.NotANumber => new Problem(ProblemType.NotANumber, "The value is not a decimal 64-bit integer. Put a number, or delete the key."),
+        KvStatus.Overflow => new Problem(ProblemType.Overflow, "The sum does not fit into a 64-bit integer. Nothing was done."),
         KvStatus.LeaseNotFound => new Problem(ProblemType.LeaseNotFound,
             "There is no such lease. It may have ended, or it belongs to a key that was put with a ttl and cannot be shared. Nothing was done."),
         KvStatus.LeaseExists => new Problem(ProblemType.LeaseExists, "A lease with this id exists. Choose another id, or leave it out to get a free one."),

@@ -34,6 +34,8 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     public static readonly ProblemType LeaseExists = new("lease-exists", "The lease already exists", 409);
     public static readonly ProblemType LockNotHeld = new("lock-not-held", "Nobody holds the lock", 404);
     public static readonly ProblemType LockHeld = new("lock-held", "Somebody else holds the lock", 409);
+    public static readonly ProblemType NotANumber = new("not-a-number", "The value is not a number", 409);
+    public static readonly ProblemType Overflow = new("overflow", "The sum does not fit into 64 bits", 409);
     public static readonly ProblemType SessionExpired = new("session-expired", "The session has ended, or no longer knows the request", 409);
     public static readonly ProblemType ResultForgotten = new("result-forgotten", "The write was applied before, but its response is no longer cached", 409);
     public static readonly ProblemType MemberConflict = new("member-conflict", "The cluster's members do not allow this change", 409);
@@ -74,7 +76,7 @@ internal sealed record ProblemType(string Name, string Title, int Status)
         InvalidRequest, InvalidKey, InvalidParameter, InvalidCondition, InvalidCursor, FutureRevision, InvalidSetting, HostNotAllowed, NotSupported,
         Unauthenticated, Forbidden, KeyNotFound, NotFound, MemberNotFound, LeaseNotFound, UserNotFound, RoleNotFound, TokenNotFound,
         QuotaNotFound, TooManyQuotas, AuthConflict, LeaseExists, LockNotHeld, LockHeld, SessionExpired, ResultForgotten,
-        MemberConflict, MemberUnreachable, TimeInDoubt,
+        MemberConflict, MemberUnreachable, TimeInDoubt, NotANumber, Overflow,
         NotQuarantined, HashNotRecorded, MethodNotAllowed, RequestTimeout, Compacted, ConditionFailed, FenceFailed, ValueTooLarge,
         RangeTooLarge, UnsupportedMediaType, WrongCluster, KeyReused, RateLimited, Internal, NoLeader, Overloaded, ShuttingDown, Forming, Diverged,
         NotReady, NotCaughtUp, TooStale, NotProposed, Timeout, DiskFull, LeaseLimit, QuotaReached, PrefixQuotaReached,

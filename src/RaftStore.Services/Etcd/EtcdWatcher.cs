@@ -33,8 +33,12 @@ internal sealed class EtcdWatcher : IWatchListener
     /// <param name="woken">The queue that the watch joins when it has something to do.</param>
     public EtcdWatcher(long id, WatchCreateRequest request, WatchStream stream, long createdRevision, WorkQueue<EtcdWatcher> woken)
     {
-        (Id, Stream, _createdRevision, _woken) = (id, stream, createdRevision, woken);
-        (StartRevision, _allowsFragments) = (request.StartRevision, request.Fragment);
+        Id = id;
+        Stream = stream;
+        _createdRevision = createdRevision;
+        _woken = woken;
+        StartRevision = request.StartRevision;
+        _allowsFragments = request.Fragment;
         stream.Listener = this;
     }
 
@@ -95,7 +99,8 @@ internal sealed class EtcdWatcher : IWatchListener
     {
         List<WatchMessage> messages = Unsent!;
         List<WatchedChange> events = new(messages.Count);
-        (long bytes, int revisions) = (0, 0);
+        long bytes = 0;
+        int revisions = 0;
         bool isBehind = (long)messages.Count * waitingWatches > MaxSeparate;
         foreach (WatchMessage message in messages)
         {

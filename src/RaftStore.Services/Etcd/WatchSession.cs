@@ -87,13 +87,20 @@ internal sealed class WatchSession : IAsyncDisposable
 
     public WatchSession(ReplicaHost host, KvService store, WatchService watches, WatchCall call, IServerStreamWriter<WatchResponse> responses)
     {
-        (_host, _store, _service, _call, _responses) = (host, store, watches, call, responses);
+        _host = host;
+        _store = store;
+        _service = watches;
+        _call = call;
+        _responses = responses;
         _end = CancellationTokenSource.CreateLinkedTokenSource(call.Cancelled);
-        (_woken, _catchingUp) = (new(ServeWokenAsync), new(CatchUpAsync));
+        _woken = new(ServeWokenAsync);
+        _catchingUp = new(CatchUpAsync);
 
         // When a watch starts at a past revision, etcd's clients expect all the past changes in one response.
         _owner = watches.NewOwner(call.Service.Caller);
-        (_owner.PieceBytes, _owner.NeedsLeader, _owner.MemoryOwner) = (MaxHistoryBytes, false, call.MemoryOwner);
+        _owner.PieceBytes = MaxHistoryBytes;
+        _owner.NeedsLeader = false;
+        _owner.MemoryOwner = call.MemoryOwner;
     }
 
     /// <summary>The open watches, for the simulator's checks. Not thread-safe.</summary>
@@ -181,7 +188,8 @@ internal sealed class WatchSession : IAsyncDisposable
         string? refusal = request.StartRevision < 0 ? EtcdErrors.Compacted().Status.Detail
             : _call.Service.Caller.Refusal is { } unauthenticated ? ReasonOf(EtcdErrors.Of(unauthenticated))
             : query is null ? "mvcc: watcher range is empty" : null;
-        (WatchStream? stream, Problem? problem) = (null, null);
+        WatchStream? stream = null;
+        Problem? problem = null;
         try
         {
             (stream, problem) = refusal is null ? await OpenAsync(query!, request.StartRevision) : default;
@@ -400,7 +408,11 @@ internal sealed class WatchSession : IAsyncDisposable
         watch.IsCatchingUp = false;
         if (_ending.Remove(watch))
         {
-            _interrupt = _ending.Count == 0 ? new() : _interrupt;
+            if (_ending.Count == 0)
+            {
+                _interrupt = new();
+            }
+
             Close(watch);
         }
         else if (denial is not null)
@@ -536,7 +548,8 @@ internal sealed class WatchSession : IAsyncDisposable
 
     private void Close(EtcdWatcher watch)
     {
-        (watch.IsEnded, watch.Unsent) = (true, null);
+        watch.IsEnded = true;
+        watch.Unsent = null;
         watch.Stream.Dispose();
         if (watch.Progress is { } progress)
         {

@@ -70,7 +70,8 @@ internal sealed class WorkQueue<T>(Func<Task> consume) : IThreadPoolWorkItem
             if (_items.Count == 0)
             {
                 _drained?.SetResult();
-                (_isRunning, _drained) = (false, null);
+                _isRunning = false;
+                _drained = null;
                 return;
             }
         }

@@ -296,7 +296,8 @@ internal sealed class KvService(
             }
         }
 
-        (bool isApplied, long extraCost) = (false, 0);
+        bool isApplied = false;
+        long extraCost = 0;
         try
         {
             if (hasValues && quota.IsExceeded(unguarded.Length) && MayPropose(call.Caller, unguarded) && await quota.EnforceAsync(unguarded.Length))
@@ -304,7 +305,9 @@ internal sealed class KvService(
                 return RefuseWrite(RefusalReason.NodeQuota);
             }
 
-            ReadOnlyMemory<byte> command = GuardAndRecord(call, unguarded);
+            // The state machine checks the account's permissions again when it applies the command.
+            ReadOnlyMemory<byte> command = GuardedCommand.Encode(call.Caller.Account, unguarded, call.Guard);
+            RecordKeys(call, command.Span, unguarded.Span);
             if (call.Caller.IsAuthenticated && !MayPropose(call.Caller, command))
             {
                 // Catch up before refusing, because this node may not know a newly granted permission yet.
@@ -329,8 +332,6 @@ internal sealed class KvService(
                 }
             }
 
-            // The state machine checks the caller's permissions again when it applies the command.
-            command = call.Caller.IsAuthenticated ? AuthorizedCommand.Encode(call.Caller.Account, command.Span) : command;
             if (command.Length > Replica.MaxCommandBytes)
             {
                 return new ChangeOutcome(default, new Problem(ProblemType.ValueTooLarge,
@@ -338,7 +339,8 @@ internal sealed class KvService(
             }
 
             WriteOutcome written = await Replica.WriteAsync(command, DeadlineOf(call), resumeOn, call.WaitsForLeader);
-            (isApplied, extraCost) = (written.Certainty == WriteCertainty.Applied, admission.Queued is null ? 0 : RequestCost.Extra(written.Result));
+            isApplied = written.Certainty == WriteCertainty.Applied;
+            extraCost = admission.Queued is null ? 0 : RequestCost.Extra(written.Result);
             return OutcomeOf(call, written);
         }
         finally
@@ -356,22 +358,18 @@ internal sealed class KvService(
     private static ChangeOutcome RefuseWrite(RefusalReason reason) =>
         new(default, OutcomeMapper.OfWrite(new WriteOutcome(WriteCertainty.NotApplied, reason, default)));
 
-    /// <summary>Adds the call's idempotency key and fencing token to a command, and reports its keys to the audit log and the traffic sampler.</summary>
-    private ReadOnlyMemory<byte> GuardAndRecord(in ServiceCallContext call, ReadOnlyMemory<byte> command)
+    /// <summary>Reports a command's keys to the audit log and the traffic sampler. Only the audit log is told of the fence's lock.</summary>
+    private void RecordKeys(in ServiceCallContext call, ReadOnlySpan<byte> guarded, ReadOnlySpan<byte> unguarded)
     {
-        ReadOnlyMemory<byte> guarded = call.Guard?.Around(command) ?? command;
         if (call.Audit is { } audit)
         {
-            // This call to IsAllowed enforces nothing: it only collects the command's keys for the audit log.
-            KvCommand.IsAllowed(guarded.Span, audit.Telling(AccountPermissions.All, revision: 0));
+            KvCommand.VisitKeys(guarded, audit.Note);
         }
 
         if (traffic.Sample(call.Caller) is { } observer)
         {
-            KvCommand.IsAllowed(command.Span, AccountPermissions.All.WithObserver(observer));
+            KvCommand.VisitKeys(unguarded, observer);
         }
-
-        return guarded;
     }
 
     private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) =>

@@ -49,7 +49,7 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
                     NodeLog.HistoryEvicted(log, view.MiddleRevision, view.AppliedIndex);
                 }
 
-                await replica.WriteAsync(AuthorizedCommand.Encode(Caller.Cluster.Account, CompactCommand.Encode(view.MiddleRevision)), DeadlineMs);
+                await replica.WriteAsync(GuardedCommand.Encode(Caller.Cluster.Account, CompactCommand.Encode(view.MiddleRevision)), DeadlineMs);
             }
 
             return false;
@@ -63,7 +63,7 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
 
         NodeLog.OwnQuotaReached(log, view.UsedBytes, settings.QuotaBytes, view.AppliedIndex);
         ReadOnlyMemory<byte> change = new SettingsCommand([new KvSettingChange(KvSetting.Find("readOnly")!, 1)]).Encode();
-        return (await replica.WriteAsync(AuthorizedCommand.Encode(Caller.Cluster.Account, change.Span), DeadlineMs)).Certainty != WriteCertainty.Applied;
+        return (await replica.WriteAsync(GuardedCommand.Encode(Caller.Cluster.Account, change), DeadlineMs)).Certainty != WriteCertainty.Applied;
     }
 
     /// <summary>Enforces the quota against writes that arrive through other nodes. They can push the store over the quota before this node notices. Runs until

@@ -17,6 +17,9 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
     /// <summary>How long a request keeps trying to delete its key, in milliseconds. If it fails, the key ends only with its lease.</summary>
     private const int MaxLeavingMs = 60_000;
 
+    /// <summary>Errors with this status or a higher one come from the cluster, not from the request.</summary>
+    private const int ServerErrorStatus = 500;
+
     private static readonly Problem Lost = new(ProblemType.LockNotHeld, "You are no longer in this lock's queue: your key or its lease has ended. Ask again.");
 
     private readonly LockWaiters _waiters = new(host, settings.MaxElectionTimeoutMs);
@@ -43,7 +46,7 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
     {
         long endMs = host.Clock.NowMs + waitMs;
         LockClaim? claim = FindClaim(name, lease);
-        if (claim is null || !MayTakeLock(call.Caller, name))
+        if (claim is null || Authorize(call, name) is not null)
         {
             // This node may not know the claim or the permission yet.
             ReadOutcome read = await store.ReadAsync(call, default);
@@ -55,9 +58,9 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             claim = FindClaim(name, lease);
         }
 
-        if (!MayTakeLock(call.Caller, name))
+        if (Authorize(call, name) is { } denied)
         {
-            return LockOutcome.Refused(Authorizer.Refuse(isAuthenticated: true));
+            return LockOutcome.Refused(denied);
         }
 
         if (claim is null)
@@ -195,7 +198,8 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             }
 
             // A client that renews its own lease can try another node. Otherwise nobody would keep the claim alive, so this request outlasts an outage.
-            if (turn.Problem is { } problem && (ttlMs == 0 || problem == Lost || problem.Type == ProblemType.Forbidden || host.Clock.NowMs >= endMs))
+            bool outlasts = ttlMs > 0 && turn.Problem?.Type.Status >= ServerErrorStatus && host.Clock.NowMs < endMs;
+            if (turn.Problem is not null && !outlasts)
             {
                 return turn;
             }
@@ -223,9 +227,9 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             return LockOutcome.Refused(OutcomeMapper.Loading());
         }
 
-        if (!MayTakeLock(call.Caller, claim.Name.Span))
+        if (Authorize(call, claim.Name.Span) is { } denied)
         {
-            return LockOutcome.Refused(Authorizer.Refuse(isAuthenticated: true));
+            return LockOutcome.Refused(denied);
         }
 
         if (view.Locks.Find(claim) is not { } current)
@@ -304,7 +308,14 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         return deletedRevision > 0 && reader!.TryGet(claim.Key.Span, deletedRevision - 1, out KvItem last) && last.ModRevision != claim.ModRevision;
     }
 
-    /// <summary>Whether a caller may hold a lock, according to this node's newest auth rules.</summary>
-    private bool MayTakeLock(Caller caller, ReadOnlySpan<byte> name) =>
-        permissions.Rules is not { IsEnabled: true } rules || rules.PermissionsOf(caller.Account).MayWrite(LockClaim.RangeOf(name));
+    /// <summary>Checks that a caller may hold a lock, according to this node's newest auth rules. They may have changed during the wait.</summary>
+    private Problem? Authorize(in ServiceCallContext call, ReadOnlySpan<byte> name)
+    {
+        if (permissions.Rules is not { IsEnabled: true } rules || rules.PermissionsOf(call.Caller.Account).MayWrite(LockClaim.RangeOf(name)))
+        {
+            return null;
+        }
+
+        return Authorizer.Check(call, rules) ?? Authorizer.Refuse(isAuthenticated: true);
+    }
 }

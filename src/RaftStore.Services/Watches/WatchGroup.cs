@@ -71,7 +71,8 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
             long upTo = 0;
             for ((int i, long bytes) = (0, _unreadBytes); bytes > keptBytes && _unread![i].Revision < before; i++)
             {
-                (upTo, bytes) = (_unread[i].Revision, bytes - _unread[i].MemoryBytes);
+                upTo = _unread[i].Revision;
+                bytes = bytes - _unread[i].MemoryBytes;
             }
 
             Discard(upTo);
@@ -109,14 +110,17 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
     {
         lock (_caughtUp)
         {
-            (hasAll, neededBytes) = (false, 0);
+            hasAll = false;
+            neededBytes = 0;
             if (member.Value.Revision < _after)
             {
                 return false;
             }
 
             ReadOnlySpan<WatchMessage> rest = MessagesAfter(member.Value.Revision);
-            (int count, long bytes, long maxBytes) = (0, 0, Math.Min(permitBytes ?? ReadBytes, ReadBytes));
+            int count = 0;
+            long bytes = 0;
+            long maxBytes = Math.Min(permitBytes ?? ReadBytes, ReadBytes);
             for (; count < rest.Length && (count == 0 || bytes + rest[count].MemoryBytes <= maxBytes); count++)
             {
                 bytes += rest[count].MemoryBytes;
@@ -190,6 +194,9 @@ internal sealed class WatchGroup(WatchQuery query, object client, long after, Wa
         }
 
         _unread?.RemoveRange(0, count);
-        _unread = _unread is [] ? null : _unread;
+        if (_unread is [])
+        {
+            _unread = null;
+        }
     }
 }

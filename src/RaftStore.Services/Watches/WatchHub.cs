@@ -124,7 +124,9 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         {
             if (!_isFollowing)
             {
-                (_isFollowing, _suspected, _stall) = (true, WatchStallReason.None, WatchStallReason.None);
+                _isFollowing = true;
+                _suspected = WatchStallReason.None;
+                _stall = WatchStallReason.None;
                 _unseen = host.StartedReplica.OpenReader(ReaderKind.Node);
                 Volatile.Write(ref _seen, Math.Max(_seen, (_unseen?.View ?? view).Revision));
                 _revisionLead = RevisionLead(view);
@@ -227,7 +229,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         _checkedApplyTimeUs = applyTimeUs;
         bool isFresh = status.Divergence is null && status.FreshAsOfMs >= 0 && nowMs - status.FreshAsOfMs <= allowedMs;
         WatchStallReason now = isFresh ? WatchStallReason.None : status.Leader.IsNone ? WatchStallReason.NoLeader : WatchStallReason.Behind;
-        (_stall, _suspected) = (now == _suspected ? now : WatchStallReason.None, now);
+        _stall = now == _suspected ? now : WatchStallReason.None;
+        _suspected = now;
         if (_stall != WatchStallReason.None)
         {
             _stalls++;
@@ -254,7 +257,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
         if (_seen < reader.View.Revision)
         {
-            (_lastRevision, _matches) = (reader.View.Revision, 0);
+            _lastRevision = reader.View.Revision;
+            _matches = 0;
             reader.VisitChanges(_seen, Copy, Dispatch);
             Publish();
             _deferred.ForEach(_index.Add);
@@ -288,7 +292,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         if (change.Item.ModRevision != _openRevision)
         {
             Publish();
-            (_openRevision, _openBytes) = (change.Item.ModRevision, 0);
+            _openRevision = change.Item.ModRevision;
+            _openBytes = 0;
         }
 
         _found.Clear();
@@ -298,7 +303,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
             DeferOverlappingGroups();
         }
 
-        (WatchedChange? alone, WatchedChange? withPrevious) = (null, null);
+        WatchedChange? alone = null;
+        WatchedChange? withPrevious = null;
         foreach (WatchGroup group in _found)
         {
             if (!group.Query.WantsVersion(change.Item.Version))

@@ -130,14 +130,18 @@ internal sealed class WatchIndex
         /// <summary>Replaces this node's children, and returns this node.</summary>
         public IntervalNode Adopt(IntervalNode? left, IntervalNode? right)
         {
-            (Left, Right, _furthest) = (left, right, Further(Further(Query, left), right));
+            Left = left;
+            Right = right;
+            _furthest = Further(Further(Query, left), right);
             return this;
         }
 
         /// <summary>Like <see cref="Adopt"/>, but cheaper, for children that have only gained one node.</summary>
         public IntervalNode Extend(IntervalNode? left, IntervalNode? right, IntervalNode added)
         {
-            (Left, Right, _furthest) = (left, right, Further(_furthest, added));
+            Left = left;
+            Right = right;
+            _furthest = Further(_furthest, added);
             return this;
         }
 

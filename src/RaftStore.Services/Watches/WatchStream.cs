@@ -46,7 +46,9 @@ internal sealed class WatchStream : IDisposable
     /// <param name="idlePermit">The permit for the memory of the watch itself.</param>
     public WatchStream(WatchOwner owner, WatchQuery query, long after, KvView view, IDisposable watchPermit, MemoryLimiter.Permit idlePermit)
     {
-        (Owner, _watchPermit, _idlePermit) = (owner, watchPermit, idlePermit);
+        Owner = owner;
+        _watchPermit = watchPermit;
+        _idlePermit = idlePermit;
         _rules = view.Table<AuthView>();
         _member = new LinkedListNode<WatchStream>(this);
         _group = owner.Hub.Join(query, view, owner.Client);
@@ -278,7 +280,8 @@ internal sealed class WatchStream : IDisposable
         if (_isInFuture && Host.StartedReplica.View is { } latest && IsSkipped(latest))
         {
             into.Clear();
-            (ResumeAt, neededBytes) = (latest.WatchableRevision, 0);
+            ResumeAt = latest.WatchableRevision;
+            neededBytes = 0;
             return NextRead.OnChange;
         }
 
@@ -297,14 +300,16 @@ internal sealed class WatchStream : IDisposable
     private bool IsSkipped(KvView latest)
     {
         long leadBefore = _revisionLead;
-        (_revisionLead, _isInFuture) = (WatchHub.RevisionLead(latest), latest.Revision < Revision);
+        _revisionLead = WatchHub.RevisionLead(latest);
+        _isInFuture = latest.Revision < Revision;
         return _revisionLead > leadBefore && Revision < latest.WatchableRevision - 1;
     }
 
     private NextRead ReadHistory(List<WatchMessage> into, out long neededBytes)
     {
         // Skip ahead over revisions with no changes for this watch. Without this skip, the watch could fail on a compacted revision that has no changes for it.
-        (Revision, neededBytes) = (Math.Max(Revision, Volatile.Read(ref _quietUpTo)), 0);
+        Revision = Math.Max(Revision, Volatile.Read(ref _quietUpTo));
+        neededBytes = 0;
         Replica replica = Host.StartedReplica;
         using KvReader? reader = replica.OpenReader();
         if (reader?.View is not { } view || replica.Status.Divergence is not null || Revision > view.Revision)

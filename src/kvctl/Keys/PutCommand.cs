@@ -63,7 +63,7 @@ internal static class PutCommand
                 throw new UsageException("give either --ttl or --lease, not both: a lease has its own time to live");
             }
 
-            if (putOptions.IdempotencyKey is { } chosen && !Kv.Commands.IdempotentCommand.IsKey(chosen))
+            if (putOptions.IdempotencyKey is { } chosen && !Kv.Commands.Idempotency.IsKey(chosen))
             {
                 throw new UsageException("--idempotency-key must have 1 to 64 visible ASCII characters and no space");
             }

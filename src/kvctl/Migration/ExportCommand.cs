@@ -1,4 +1,5 @@
 using RaftStore.Client;
+using RaftStore.Kv.Locks;
 using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -25,7 +26,7 @@ internal static class ExportCommand
         var command = new Command(
             "export",
             "Exports keys and values as JSON. Writes them to standard output, all as of one revision. kvctl import reads them, also into another cluster. "
-            + "Leases and old versions are left out; for a full backup, see snapshot save.")
+            + "Leases, locks and old versions are left out; for a full backup, see snapshot save.")
         { prefix, format, at };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
@@ -35,10 +36,18 @@ internal static class ExportCommand
             NestedJsonWriter? document = isNested ? new(common.Length) : null;
             ListOptions options = new() { Consistency = session.Consistency, Revision = await at.ResolveAsync(session, cancellationToken) };
             long keys = 0;
+            long locks = 0;
             long nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
             IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(KeyRange.Prefix(common), options, cancellationToken);
             await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
             {
+                // An import would make a lock's key permanent. That would take the lock from its holder, and block etcd's clients for ever.
+                if (LockClaim.IsClaim(item.Key.Span, item.Lease))
+                {
+                    locks++;
+                    continue;
+                }
+
                 if (document is null)
                 {
                     session.Io.Output.Write(Encoding.UTF8.GetBytes(Json.Line(PairOutput.Of(item), KeysJson.Default.PairOutput)));
@@ -58,6 +67,11 @@ internal static class ExportCommand
 
             document?.WriteTo(session.Io.Output);
             session.Note($"exported {TextFormat.Count(keys, "key")}");
+            if (locks > 0)
+            {
+                session.Note($"left out {TextFormat.Count(locks, "key")} of locks and elections");
+            }
+
             return ExitCode.Ok;
         });
         return command;

@@ -4,6 +4,7 @@ using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests;
 
@@ -27,7 +28,7 @@ public sealed class ApplyRegressionTests
 
         byte[] read = RangeQueryCodec.Encode(new RangeQuery(KeyRange.Prefix(Bytes.Of("q/"))) { Limit = 20 });
         byte[] delete = DeleteRangeCommand.Encode(KeyRange.Prefix(Bytes.Of("q/a")), false);
-        KvResult result = Apply(IdempotentCommand.Encode("key", CommandGenerators.EncodeTransaction([], [[delete, .. Enumerable.Repeat(read, reads)]], [])));
+        KvResult result = Apply(Guards.Once("key", CommandGenerators.EncodeTransaction([], [[delete, .. Enumerable.Repeat(read, reads)]], [])));
 
         Assert.Equal((KvStatus.Done, 20L), (result.Status, _store.Current.KeyCount));
         Assert.InRange(result.EncodedBytes, 0, KvResult.MaxBytes);
@@ -48,9 +49,9 @@ public sealed class ApplyRegressionTests
     public void Session_HighestSequenceIsForgotten_RefusesEveryLowerOne()
     {
         Apply(new GrantLeaseCommand(7, KvLease.MaxTtlMs, true).Encode());
-        Apply(IdempotentCommand.Encode($"7.{long.MaxValue}", new RenewLeasesCommand([7]).Encode().Span));
+        Apply(Guards.Once($"7.{long.MaxValue}", new RenewLeasesCommand([7]).Encode().Span));
 
-        KvResult late = new Step(IdempotentCommand.Encode("7.1", PutCommand.Encode("k"u8, "v"u8)).ToArray(), IdempotentCommand.RememberedMs).ApplyTo(_store);
+        KvResult late = new Step(Guards.Once("7.1", PutCommand.Encode("k"u8, "v"u8)).ToArray(), Idempotency.RememberedMs).ApplyTo(_store);
 
         Assert.Equal(KvStatus.SessionExpired, late.Status);
     }
@@ -69,9 +70,9 @@ public sealed class ApplyRegressionTests
     public void IdempotencyKey_OfTwoAccounts_IsNotShared()
     {
         Apply(CommandGenerators.EnableAuth);
-        Apply(Eve, IdempotentCommand.Encode("order-1", PutCommand.Encode("b"u8, "v"u8)));
+        Apply(Eve, Guards.Once("order-1", PutCommand.Encode("b"u8, "v"u8)));
 
-        Assert.Equal(KvStatus.Done, Apply(Ada, IdempotentCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8))).Status);
+        Assert.Equal(KvStatus.Done, Apply(Ada, Guards.Once("order-1", PutCommand.Encode("a"u8, "v"u8))).Status);
     }
 
     [Fact]
@@ -81,13 +82,13 @@ public sealed class ApplyRegressionTests
         byte[] put = CommandGenerators.Encode(new PutCommand("b"u8, new byte[16_000], KvCondition.None, true, LeaseBinding.None));
         Apply(CommandGenerators.Root, SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "historyAge"), 0)]));
         int taken = 0;
-        while (Apply(Eve, IdempotentCommand.Encode($"key-{taken}", put)).Status == KvStatus.Done)
+        while (Apply(Eve, Guards.Once($"key-{taken}", put)).Status == KvStatus.Done)
         {
             taken++;
         }
 
         Assert.InRange(taken, 8000, 8500);
-        Assert.Equal(KvStatus.Done, Apply(Ada, IdempotentCommand.Encode("order-1", PutCommand.Encode("a"u8, "v"u8))).Status);
+        Assert.Equal(KvStatus.Done, Apply(Ada, Guards.Once("order-1", PutCommand.Encode("a"u8, "v"u8))).Status);
     }
 
     [Theory]
@@ -147,7 +148,7 @@ public sealed class ApplyRegressionTests
         Assert.Equal((KvStatus.Done, 0L), (result.Status, _store.Current.KeyCount));
     }
 
-    private KvResult Apply(long account, ReadOnlyMemory<byte> command) => Apply(AuthorizedCommand.Encode(account, command.Span));
+    private KvResult Apply(long account, ReadOnlyMemory<byte> command) => Apply(Guards.As(account, command.Span));
 
     private KvResult Apply(ReadOnlyMemory<byte> command) => new Step(command.ToArray()).ApplyTo(_store);
 }

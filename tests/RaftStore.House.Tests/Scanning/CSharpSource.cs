@@ -35,6 +35,19 @@ internal static class CSharpSource
         where !type.Modifiers.Any(modifier => modifier.Text is "sealed" or "static" or "abstract")
         select type.Identifier.Text;
 
+    /// <summary>Counts the assignments like <c>(a, b) = (1, 2)</c>. Taking apart what a method returns is not counted.</summary>
+    public static int CountTupleAssignments(string source) => Parse(source).DescendantNodes().OfType<AssignmentExpressionSyntax>()
+        .Count(assignment => assignment is { Left: TupleExpressionSyntax or DeclarationExpressionSyntax, Right: TupleExpressionSyntax });
+
+    /// <summary>Counts the expressions like <c>a ? b : c ? d : e</c>. A chain counts once, however long it is.</summary>
+    public static int CountConditionalChains(string source) => Parse(source).DescendantNodes().OfType<ConditionalExpressionSyntax>()
+        .Count(conditional => conditional is { WhenFalse: ConditionalExpressionSyntax, Parent: not ConditionalExpressionSyntax });
+
+    /// <summary>Counts the assignments like <c>x = c ? y : x</c>, which hide an <c>if</c>.</summary>
+    public static int CountHiddenIfs(string source) => Parse(source).DescendantNodes().OfType<AssignmentExpressionSyntax>()
+        .Count(assignment => assignment.Right is ConditionalExpressionSyntax choice
+            && (SyntaxFactory.AreEquivalent(assignment.Left, choice.WhenTrue) || SyntaxFactory.AreEquivalent(assignment.Left, choice.WhenFalse)));
+
     private static SyntaxNode Parse(string source) => CSharpSyntaxTree.ParseText(source).GetRoot();
 
     private static int LineOf(SyntaxToken token) => token.GetLocation().GetLineSpan().StartLinePosition.Line + 1;

@@ -31,6 +31,7 @@ internal static class RouteExamples
         ["PUT /v1/kv"] = ("/v1/kv?key64=c2VjcmV0", "value"),
         ["DELETE /v1/kv"] = ($"/v1/kv?prefix={Prefix}", ""),
         ["POST /v1/txn"] = ("/v1/txn", $$"""{"encoding":"utf8","success":[{"get":{"key":"{{Prefix}}" } }]}"""),
+        ["POST /v1/increment"] = ($"/v1/increment?key={Prefix}", "{}"),
         ["GET /v1/prefixes"] = ($"/v1/prefixes?prefix={Prefix}", ""),
         ["GET /v1/prefixes/largest"] = ($"/v1/prefixes/largest?prefix={Prefix}", ""),
         ["GET /v1/changes"] = ($"/v1/changes?prefix={Prefix}", ""),

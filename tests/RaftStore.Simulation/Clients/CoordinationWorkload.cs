@@ -48,7 +48,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
                     _ => Request("renew", new RenewLeasesCommand([client.Lease]).Encode()),
                 },
             < 7 => client.Token == 0 ? Request("lock", ModelStore.LockRequest(ttlMs: 1500).Encode())
-                : Request("fence", FencedCommand.Encode(Lock, client.Token, PutCommand.Encode(key, "fenced"u8))),
+                : Request("fence", Guards.Fenced(Lock, client.Token, PutCommand.Encode(key, "fenced"u8))),
             < 9 => DrawOnce(key, client.Lease),
             9 when _random.OneIn(3) => Request("keep", new PutCommand(key, default, lease: LeaseBinding.Kept) { KeepsValue = true }.Encode()),
             _ when NestsTransactions && _random.OneIn(2) => DrawNested(key, client.Lease),
@@ -112,7 +112,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
             bool ofSession = session != 0 && _random.OneIn(2);
             string onceKey = ofSession ? new SessionKey(session, _ids).ToString() : id;
             long acknowledged = ofSession ? Math.Max(0, _ids - 20) : 0;
-            _once.Add((id, IdempotentCommand.Encode(onceKey, PutCommand.Encode(key, Encoding.ASCII.GetBytes(id)), acknowledged).ToArray()));
+            _once.Add((id, Guards.Once(onceKey, PutCommand.Encode(key, Encoding.ASCII.GetBytes(id)), acknowledged).ToArray()));
         }
 
         (string chosen, byte[] command) = _once[_random.Below(_once.Count)];

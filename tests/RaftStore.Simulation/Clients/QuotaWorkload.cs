@@ -29,7 +29,7 @@ internal sealed class QuotaWorkload(ulong seed)
         4 => PutCommand.Encode(DrawKey(), DrawValue(), lease: LeaseBinding.WithTtl(1000)),
 
         // The same idempotency key always gets the same command, so every reuse of the key is a retry.
-        5 when _random.Below(40) is var number => IdempotentCommand.Encode($"quota{number}", PutCommand.Encode(Prefixes[number % 3], new byte[number])),
+        5 when _random.Below(40) is var number => Guards.Once($"quota{number}", PutCommand.Encode(Prefixes[number % 3], new byte[number])),
         < 11 => PutCommand.Encode(DrawKey(), DrawValue()),
         _ => DrawTransaction(mayNest: true).Encode(),
     };

@@ -110,7 +110,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
     private ModelResult Apply(Entry entry, long timeMs)
     {
         // The cluster's own compactions may name its account.
-        ReadOnlySpan<byte> inner = CommandLayout.TryRead(entry.Payload, out AuthorizedCommand authorized) ? authorized.Inner : entry.Payload;
+        ReadOnlySpan<byte> inner = CommandLayout.TryRead(entry.Payload, out GuardedCommand guarded) ? guarded.Inner : entry.Payload;
         if (CommandLayout.TryRead(inner, out CompactCommand compact))
         {
             _droppable = compact.Revision <= Keys.Revision ? Math.Max(_droppable, compact.Revision) : _droppable;

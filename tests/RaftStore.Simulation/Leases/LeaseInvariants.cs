@@ -134,7 +134,7 @@ internal sealed class LeaseInvariants
                 continue;
             }
 
-            ReadOnlySpan<byte> command = CommandLayout.TryRead(entry.Payload, out AuthorizedCommand authorized) ? authorized.Inner : entry.Payload;
+            ReadOnlySpan<byte> command = CommandLayout.TryRead(entry.Payload, out GuardedCommand guarded) ? guarded.Inner : entry.Payload;
             if (CommandLayout.TryRead(command, out RenewLeasesCommand renewal))
             {
                 foreach (long id in renewal.Ids)

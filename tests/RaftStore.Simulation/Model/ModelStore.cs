@@ -83,9 +83,8 @@ internal sealed class ModelStore(CoverageCounters coverage)
         _ when CommandLayout.TryRead(command, out AcquireLockCommand acquire) => Acquire(acquire.TtlMs),
         _ when CommandLayout.TryRead(command, out UpgradeRulesCommand _) => Result(),
         _ when CommandLayout.TryRead(command, out SetQuotaCommand quota) => Result(Quotas.Set(quota)),
-        _ when CommandLayout.TryRead(command, out IdempotentCommand once) => Once(once),
-        _ when CommandLayout.TryRead(command, out FencedCommand fenced)
-            => Claims.FirstOrDefault().Token == fenced.Token ? Apply(fenced.Inner) : Result(KvStatus.FenceFailed),
+        _ when CommandLayout.TryRead(command, out GuardedCommand guarded) && guarded.Guard is { } guard
+            => guard.OnceKey is null ? Fenced(guard, guarded.Inner) : Once(guard, guarded.Inner),
         _ => throw new SimulationFailureException($"the model does not know commands of kind {command[0]}"),
     };
 
@@ -247,23 +246,27 @@ internal sealed class ModelStore(CoverageCounters coverage)
         return Result(version: Claims.Count == 1 ? Keys.Revision : 0, lease: lease);
     }
 
+    private ModelResult Fenced(WriteGuard guard, ReadOnlySpan<byte> command) =>
+        guard.Lock is null || Claims.FirstOrDefault().Token == guard.Token ? Apply(command) : Result(KvStatus.FenceFailed);
+
     // The model keeps the result of an idempotent write forever, because a run ends before a real store would expire the result.
-    private ModelResult Once(IdempotentCommand once)
+    private ModelResult Once(WriteGuard guard, ReadOnlySpan<byte> command)
     {
-        bool isOpen = SessionKey.Parse(once.Key) is not { } key || UseSession(key, once.Acknowledged);
-        if (isOpen && !_remembered.ContainsKey(once.Key))
+        string onceKey = guard.OnceKey!;
+        bool isOpen = SessionKey.Parse(onceKey) is not { } key || UseSession(key, guard.Acknowledged);
+        if (isOpen && !_remembered.ContainsKey(onceKey))
         {
             // If a quota rejects a write, the client may retry with the same idempotency key.
-            ModelResult result = Apply(once.Inner);
+            ModelResult result = Fenced(guard, command);
             if (result.Status == KvStatus.PrefixQuotaReached)
             {
                 return result;
             }
 
-            _remembered.Add(once.Key, result);
+            _remembered.Add(onceKey, result);
         }
 
-        return _remembered.GetValueOrDefault(once.Key, Result(KvStatus.SessionExpired));
+        return _remembered.GetValueOrDefault(onceKey, Result(KvStatus.SessionExpired));
     }
 
     /// <returns>False if the session has ended, or its client has already acknowledged this sequence number.</returns>

@@ -61,14 +61,16 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
             throw EtcdErrors.OfMemory(refused);
         }
 
-        (List<KeyValue> chunk, long bytes) = ([], 0);
+        List<KeyValue> chunk = [];
+        long bytes = 0;
         foreach (KvItem item in cursor.Items())
         {
             if (bytes >= ResponseMemoryLimiter.ChunkBytes)
             {
                 await responses.WriteAsync(new RangeStreamResponse { RangeResponse = new RangeResponse { Kvs = chunk } }, call.Cancelled);
                 await fairness.NextTimeSlice(call.Service.Caller);
-                (chunk, bytes) = (store.MayStillRead(call.Service, query.Range) ? [] : throw new AccessDeniedException(isAuthenticated: true), 0);
+                chunk = store.MayStillRead(call.Service, query.Range) ? [] : throw new AccessDeniedException(isAuthenticated: true);
+                bytes = 0;
             }
 
             chunk.Add(item.ToMessage());

@@ -143,7 +143,8 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         long lateMs = node.Host.Clock.NowMs - renewedMs is > MaxLateMs and long waitedMs ? waitedMs : 0;
         if (outcome.Result.Lease?.TtlMs - lateMs < KvLease.MinTtlMs)
         {
-            (outcome, lateMs) = (await leases.RenewAsync(call.Service, id), 0);
+            outcome = await leases.RenewAsync(call.Service, id);
+            lateMs = 0;
         }
 
         // Report a TTL of 0 if the lease does not exist or the caller may not renew it. Returning an error would end the stream, and the client's other leases

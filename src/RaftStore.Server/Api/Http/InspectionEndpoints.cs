@@ -45,7 +45,8 @@ internal sealed class InspectionEndpoints(
             }
 
             // Revision 0 is as empty as revision 1, but a RangeQuery would read it as the latest.
-            (KvReader reader, long revision) = (read.Reader!, Math.Max(read.Revision, 1));
+            KvReader reader = read.Reader!;
+            long revision = Math.Max(read.Revision, 1);
             long keys = KeyTreeService.Count(reader, revision, KeyQuery.RangeOf(request.Target));
             List<PrefixNode> entries = KeyTreeService.List(reader, revision, prefix, Base64Url.DecodeFromChars(cursor), LimitOf(request), out byte[]? next);
             PrefixPage page = new(read.Revision, keys, [.. entries.Select(Describe)], next is null ? null : Base64Url.EncodeToString(next));

@@ -14,6 +14,7 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
     public static readonly KeyQuery Get = new("a read of one key", [Key, Parameters.Encoding, Revision, AtMoment, .. Freshness, IfNoneMatch, Prefer]);
     public static readonly KeyQuery Delete = new("the deletion of one key", [Key, Parameters.Encoding, Previous, IfMatch, IfNoneMatch]);
     public static readonly KeyQuery Put = new("a write of one key", [.. Delete.Rows, Ttl, Lease]);
+    public static readonly KeyQuery Increment = new("an increment", [Key]);
     public static readonly KeyQuery DeleteRange = new("the deletion of a range", [Prefix, Start, End]);
     public static readonly KeyQuery List = new(
         "a list", [Prefix, Start, End, Limit, Cursor, Reverse, KeysOnly, CountOnly, Parameters.Encoding, Revision, AtMoment, .. Freshness]);
@@ -63,7 +64,8 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
 
     private static string? Contradiction(RequestTarget target)
     {
-        (bool hasPrefix, bool hasBound) = (Prefix.IsIn(target), Start.IsIn(target) || End.IsIn(target));
+        bool hasPrefix = Prefix.IsIn(target);
+        bool hasBound = Start.IsIn(target) || End.IsIn(target);
         return (hasPrefix || hasBound) && (target.HasKey || Key.IsIn(target)) ? "Give either a key or a range ('prefix', or 'start' and 'end'), not both."
             : hasPrefix && hasBound ? "Give either 'prefix', or 'start' and 'end', not both."
             : Ttl.IsIn(target) && Lease.IsIn(target) ? "Give either 'ttl' or 'lease', not both: a lease has its own time to live."

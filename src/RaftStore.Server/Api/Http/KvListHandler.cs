@@ -22,8 +22,10 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
 
         RequestTarget target = request.Target;
         KeyRange range = KeyQuery.RangeOf(target);
-        (bool reverse, bool keysOnly) = (Parameters.Reverse.IsSet(target), Parameters.KeysOnly.IsSet(target));
-        (bool countOnly, string? cursorText) = (Parameters.CountOnly.IsSet(target), Parameters.Cursor.Of(target));
+        bool reverse = Parameters.Reverse.IsSet(target);
+        bool keysOnly = Parameters.KeysOnly.IsSet(target);
+        bool countOnly = Parameters.CountOnly.IsSet(target);
+        string? cursorText = Parameters.Cursor.Of(target);
         ulong digest = 0;
         ListCursor cursor = default;
         if (!countOnly)

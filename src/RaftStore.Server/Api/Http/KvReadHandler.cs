@@ -122,14 +122,16 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         }
 
         // Last-Modified must not be later than Date (RFC 9110 §8.8.2.1). But the leader's clock may be ahead, and Kestrel's date is up to a second old.
-        (IHeaderDictionary headers, DateTimeOffset now) = (context.Response.Headers, DateTimeOffset.UtcNow);
+        IHeaderDictionary headers = context.Response.Headers;
+        DateTimeOffset now = DateTimeOffset.UtcNow;
         if (time > now.AddSeconds(-2))
         {
             headers.Date = now.ToString("R", CultureInfo.InvariantCulture);
         }
 
         // Without no-cache, browsers and proxies would guess from Last-Modified how long they may serve a stale value (RFC 9111 §4.2.2).
-        (headers.LastModified, headers.CacheControl) = ((time < now ? time : now).ToString("R", CultureInfo.InvariantCulture), "no-cache");
+        headers.LastModified = (time < now ? time : now).ToString("R", CultureInfo.InvariantCulture);
+        headers.CacheControl = "no-cache";
         if (view.IsTimeInDoubt(revision))
         {
             headers["RaftStore-Time-In-Doubt"] = "true";

@@ -52,7 +52,8 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
     public void Dispose()
     {
         Value.Dispose();
-        (_key, _keyLength) = (_key.Length > ShortKeyBytes ? new byte[ShortKeyBytes] : _key, 0);
+        _key = _key.Length > ShortKeyBytes ? new byte[ShortKeyBytes] : _key;
+        _keyLength = 0;
         Received = null!;
         returnToPool?.Invoke(this);
     }

@@ -11,6 +11,7 @@ using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
 using RaftStore.Kv.Tests.Tables;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.Archive;
 
@@ -40,7 +41,7 @@ public sealed class ChangeArchiveReplayerTests
     {
         byte[] backup = SnapshotBytes.Write(_store.Current);
         Array.ForEach([Put("old"), CommandGenerators.EnableAuth, CommandGenerators.Encode(new SetClockCommand(TimeMs: 5000))], one => Apply(one));
-        Apply(AuthorizedCommand.Encode(3, Put("a")).ToArray(), elapsedMs: 7);
+        Apply(Guards.As(3, Put("a")).ToArray(), elapsedMs: 7);
         Apply(CommandGenerators.RemoveUser(_store.Current, "user3"));
 
         KvView restored = Restore(backup, [Archive(1)]);
@@ -136,7 +137,7 @@ public sealed class ChangeArchiveReplayerTests
     public void Replay_UsersChangedBetweenTwoRevisions_HasThoseOfTheTarget()
     {
         byte[] backup = StartClockAndBackUp();
-        Array.ForEach([Put("a"), CommandGenerators.EnableAuth, AuthorizedCommand.Encode(3, Put("a")).ToArray()], one => Apply(one, elapsedMs: 10));
+        Array.ForEach([Put("a"), CommandGenerators.EnableAuth, Guards.As(3, Put("a")).ToArray()], one => Apply(one, elapsedMs: 10));
         byte[][] lists = [Archive(1, nowMs: 5000)];
 
         KvView[] restored =

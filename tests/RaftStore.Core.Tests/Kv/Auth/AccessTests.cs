@@ -4,6 +4,7 @@ using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.Auth;
 
@@ -129,13 +130,13 @@ public sealed class AccessTests
 
         Assert.Equal(KvStatus.Forbidden, As(Both, new RevokeLeaseCommand(lease).Encode()).Status);
         Assert.Equal(KvStatus.Forbidden, As(Both, new AcquireLockCommand(Bytes.Of("a/job"), "", 1000, Waits: false) { Lease = lease }.Encode()).Status);
-        Assert.Equal(KvStatus.Forbidden, As(Both, FencedCommand.Encode("b/job", 1, PutCommand.Encode("a/1"u8, []))).Status);
+        Assert.Equal(KvStatus.Forbidden, As(Both, Guards.Fenced("b/job", 1, PutCommand.Encode("a/1"u8, []))).Status);
     }
 
     [Fact]
     public void IdempotencyKey_OfAnotherAccount_RevealsNothing()
     {
-        ReadOnlyMemory<byte> put = IdempotentCommand.Encode("key", PutCommand.Encode("a/1"u8, "new"u8, wantsPrevious: true));
+        ReadOnlyMemory<byte> put = Guards.Once("key", PutCommand.Encode("a/1"u8, "new"u8, wantsPrevious: true));
 
         Assert.Equal("old", Bytes.Text(As(Both, put).Previous!.Value.Value));
         Assert.Equal("old", Bytes.Text(As(Both, put).Previous!.Value.Value));
@@ -145,7 +146,7 @@ public sealed class AccessTests
     [Fact]
     public void IdempotencyKey_RefusedForAMissingPermission_IsNotRemembered()
     {
-        ReadOnlyMemory<byte> put = IdempotentCommand.Encode("key", PutCommand.Encode("b/1"u8, "new"u8));
+        ReadOnlyMemory<byte> put = Guards.Once("key", PutCommand.Encode("b/1"u8, "new"u8));
         Assert.Equal(KvStatus.Forbidden, As(Both, put).Status);
         Change(isEnabled: true, Role("all-a", "", KeyAccess.Read | KeyAccess.Write));
 
@@ -244,7 +245,7 @@ public sealed class AccessTests
         KvOperations nested = new();
         nested.Transact(new KvTransaction([], puts, new KvOperations()));
 
-        _store.Begin(++_index, 0, AuthorizedCommand.Encode(Writer, new KvTransaction([], new KvOperations(), nested).Encode().Span).Span);
+        _store.Begin(++_index, 0, Guards.As(Writer, new KvTransaction([], new KvOperations(), nested).Encode().Span).Span);
 
         Assert.False(_store.Continue(Leases - 1, out _));
         Assert.True(_store.Continue(Leases, out KvResult result));
@@ -271,7 +272,7 @@ public sealed class AccessTests
         Assert.Equal(KvStatus.Done, As(AuthAccount.ClusterNumber, change.Encode()).Status);
     }
 
-    private KvResult As(long account, ReadOnlyMemory<byte> command) => Apply(AuthorizedCommand.Encode(account, command.Span).ToArray());
+    private KvResult As(long account, ReadOnlyMemory<byte> command) => Apply(Guards.As(account, command.Span).ToArray());
 
     private KvResult Apply(byte[] command)
     {

@@ -19,6 +19,8 @@ public sealed class KvCommandTests
         new ExpireLeasesCommand(1, Work: 16).Encode().ToArray(),
         new ExpireLeasesCommand(1, CutoffMs: 2).Encode().ToArray(),
         new CheckpointLeasesCommand([(1, 2), (3, -1)]).Encode().ToArray(),
+        new IncrementCommand(Bytes.Of("k"), Amount: -2, InitialTtlMs: 1000).Encode().ToArray(),
+        GuardedCommand.Encode(account: 3, DeleteCommand.Encode("k"u8), new WriteGuard("5.2", Acknowledged: 1, "job", Token: 7)).ToArray(),
     ];
 
     private static readonly byte[][] Samples =
@@ -108,8 +110,9 @@ public sealed class KvCommandTests
         Assert.Equal("0C010600" + "03000000" + "0000000000000000" + "0500000000000000" + "00000000" + "01000000" + "6A6F62" + "09",
             Convert.ToHexString(Leases[5]));
         Assert.Equal("0E010000" + "03000000" + "0700000000000000" + "6A6F62", Convert.ToHexString(Leases[6]));
-        Assert.Equal("0F010000" + "03000000" + "0700000000000000" + "6A6F62" + "FF", Convert.ToHexString(FencedCommand.Encode("job", 7, [0xFF]).Span));
-        Assert.Equal("10010000" + "02" + "7831" + "FF", Convert.ToHexString(IdempotentCommand.Encode("x1", [0xFF]).Span));
+        Assert.Equal("0F010100" + "0300000000000000" + "FF", Convert.ToHexString(GuardedCommand.Encode(account: 3, new byte[] { 0xFF }).Span));
+        Assert.Equal("0F010700" + "0300000000000000" + "0100000000000000" + "0300" + "352E32" + "0700000000000000" + "0300" + "6A6F62" + "FF",
+            Convert.ToHexString(GuardedCommand.Encode(account: 3, new byte[] { 0xFF }, new WriteGuard("5.2", Acknowledged: 1, "job", Token: 7)).Span));
     }
 
     [Fact]
@@ -229,12 +232,15 @@ public sealed class KvCommandTests
             10 => Read<RevokeLeaseCommand>(sample).Encode().ToArray(),
             12 => Read<AcquireLockCommand>(sample).Encode().ToArray(),
             14 => Read<ReleaseLockCommand>(sample).Encode().ToArray(),
+            15 => GuardedCommand.Encode(Read<GuardedCommand>(sample).Account, Read<GuardedCommand>(sample).Inner.ToArray(), Read<GuardedCommand>(sample).Guard)
+                .ToArray(),
             17 => sample,
             18 => Read<LoginCommand>(sample).Encode().ToArray(),
             22 => Read<SetQuotaCommand>(sample).Encode().ToArray(),
             23 => Read<SetClockCommand>(sample).Encode().ToArray(),
             24 => Read<RevertCommand>(sample).Encode().ToArray(),
             25 => Read<CheckpointLeasesCommand>(sample).Encode().ToArray(),
+            26 => Read<IncrementCommand>(sample).Encode().ToArray(),
             _ => Read<ExpireLeasesCommand>(sample).Encode().ToArray(),
         });
 
@@ -368,8 +374,8 @@ public sealed class KvCommandTests
             {
                 foreach (byte[] sample in Samples)
                 {
-                    // A renewal needs memory for its list of leases, a lock for its name, a change of roles for them, and a quota or revert for its prefix.
-                    count += sample[0] is 9 or 12 or 14 or 17 or 22 or 24 || KvCommand.Check(sample) is null ? 1 : 0;
+                    // A renewal needs memory for its list of leases, a change of roles for them, and the others for a name, key or prefix.
+                    count += sample[0] is 9 or 12 or 14 or 15 or 17 or 22 or 24 or 26 || KvCommand.Check(sample) is null ? 1 : 0;
                 }
             }
 

@@ -10,6 +10,7 @@ using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.Export;
 
@@ -78,7 +79,7 @@ public sealed class StateExporterTests
     {
         using KvStore store = new();
         Apply(store, 0, new SetClockCommand(StartMs).Encode().Span);
-        Apply(store, 10_000, AuthorizedCommand.Encode(3, PutCommand.Encode("k"u8, "old"u8)).Span);
+        Apply(store, 10_000, Guards.As(3, PutCommand.Encode("k"u8, "old"u8)).Span);
         Apply(store, 20_000, PutCommand.Encode("k"u8, new byte[1000]));
         using KvReader reader = store.Current.OpenReader();
         using KvStore imported = Copy(reader, () => { }).Store;

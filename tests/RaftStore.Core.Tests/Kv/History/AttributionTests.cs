@@ -5,6 +5,7 @@ using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.History;
 
@@ -94,5 +95,5 @@ public sealed class AttributionTests
     private void Restart() => _store = SnapshotBytes.Load(SnapshotBytes.Write(View));
 
     private void Apply(byte[] command, long elapsedMs = 0, long account = 0) => Assert.Equal(
-        KvStatus.Done, new Step(account == 0 ? command : AuthorizedCommand.Encode(account, command).ToArray(), elapsedMs).ApplyTo(_store).Status);
+        KvStatus.Done, new Step(account == 0 ? command : Guards.As(account, command).ToArray(), elapsedMs).ApplyTo(_store).Status);
 }

@@ -7,6 +7,7 @@ using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.History;
 
@@ -251,7 +252,7 @@ public sealed class HistoryModelTests
 
     /// <summary>Applies a command for one of a few accounts. Some entries are applied in the smallest slices, and reclaim no memory.</summary>
     private KvResult Apply(ReadOnlyMemory<byte> command) =>
-        new Step(AuthorizedCommand.Encode(AccountAt(View.AppliedIndex + 1), command.Span).ToArray(), ElapsedMs: 3)
+        new Step(Guards.As(AccountAt(View.AppliedIndex + 1), command.Span).ToArray(), ElapsedMs: 3)
             .ApplyTo(_store, sliceVersions: _random.Next(3) == 0 ? 1 : int.MaxValue);
 
     private static long AccountAt(long index) => 2 + (index % 5);

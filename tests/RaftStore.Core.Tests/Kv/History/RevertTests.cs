@@ -5,6 +5,7 @@ using RaftStore.Kv.Store;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
 using RaftStore.Kv.Tests.Tables;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.History;
 
@@ -66,7 +67,7 @@ public sealed class RevertTests
     [Fact]
     public void Revert_RepeatedWithItsIdempotencyKey_KeepsLaterWrites()
     {
-        byte[] once = IdempotentCommand.Encode("key", Revert()).ToArray();
+        byte[] once = Guards.Once("key", Revert()).ToArray();
         KvResult first = Apply(once);
         Put("a/1", "later");
 
@@ -128,7 +129,7 @@ public sealed class RevertTests
             Puts = [new AuthRole("role", permissions, AdminPermissions.None), new AuthAccount("user", IsToken: false, 3, "", 0, 0, ["role"])],
         }));
 
-        KvResult result = new Step(AuthorizedCommand.Encode(3, Revert()).ToArray()).ApplyTo(_store);
+        KvResult result = new Step(Guards.As(3, Revert()).ToArray()).ApplyTo(_store);
 
         Assert.Equal((status, status == KvStatus.Done ? AtTarget : AfterMistake), (result.Status, Items));
     }

@@ -3,6 +3,7 @@ using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.Leases;
 
@@ -238,10 +239,10 @@ public sealed class LeaseTests
         Assert.Equal(KvStatus.TooManyLeases, Grant(0, 1000).Status);
         Assert.Equal(KvStatus.TooManyLeases, Put("b", LeaseBinding.WithTtl(1000)).Status);
         Assert.Equal(KvStatus.Done, Put("a", LeaseBinding.WithTtl(1000)).Status);
-        Assert.Equal(KvStatus.Done, Apply(AuthorizedCommand.Encode(5, new GrantLeaseCommand(0, 1000).Encode().Span).Span).Status);
+        Assert.Equal(KvStatus.Done, Apply(Guards.As(5, new GrantLeaseCommand(0, 1000).Encode().Span).Span).Status);
 
         // Another account's key with a ttl is one more lease for whoever puts it.
-        Assert.Equal(KvStatus.Done, Apply(AuthorizedCommand.Encode(5, PutCommand.Encode("a"u8, "1"u8, lease: LeaseBinding.WithTtl(1000))).Span).Status);
+        Assert.Equal(KvStatus.Done, Apply(Guards.As(5, PutCommand.Encode("a"u8, "1"u8, lease: LeaseBinding.WithTtl(1000))).Span).Status);
         Assert.Equal(KvStatus.Done, Grant(0, 1000).Status);
         Assert.Equal(KvStatus.TooManyLeases, Put("a", LeaseBinding.WithTtl(1000)).Status);
 

@@ -3,6 +3,7 @@ using RaftStore.Kv.Locks;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.Leases;
 
@@ -110,7 +111,7 @@ public sealed class LockTests
         long token = PutWithLease(key, lease).Revision;
 
         Assert.Equal(KvStatus.LockHeld, Acquire("a", waits: false).Status);
-        Assert.Equal(KvStatus.Done, Apply(FencedCommand.Encode("job", token, PutCommand.Encode("k"u8, "1"u8)).Span).Status);
+        Assert.Equal(KvStatus.Done, Apply(Guards.Fenced("job", token, PutCommand.Encode("k"u8, "1"u8)).Span).Status);
     }
 
     [Theory]
@@ -227,12 +228,12 @@ public sealed class LockTests
     {
         KvResult old = Acquire("a");
         byte[] put = PutCommand.Encode("k"u8, "1"u8);
-        Assert.Equal(KvStatus.Done, Apply(FencedCommand.Encode("job", old.Version, put).Span).Status);
+        Assert.Equal(KvStatus.Done, Apply(Guards.Fenced("job", old.Version, put).Span).Status);
         Release(old);
-        Assert.Equal(KvStatus.FenceFailed, Apply(FencedCommand.Encode("job", old.Version, put).Span).Status);
+        Assert.Equal(KvStatus.FenceFailed, Apply(Guards.Fenced("job", old.Version, put).Span).Status);
         KvResult next = Acquire("b");
 
-        KvResult refused = Apply(FencedCommand.Encode("job", old.Version, put).Span);
+        KvResult refused = Apply(Guards.Fenced("job", old.Version, put).Span);
 
         Assert.Equal((KvStatus.FenceFailed, next.Version), (refused.Status, refused.Previous!.Value.CreateRevision));
         Assert.True(_store.Current.TryGet("k"u8, _store.Current.Revision, out KvItem item));
@@ -243,38 +244,49 @@ public sealed class LockTests
     public void Idempotent_RepeatedCommand_ReturnsTheFirstResult()
     {
         byte[] put = PutCommand.Encode("k"u8, "1"u8, wantsPrevious: true);
-        KvResult first = Apply(IdempotentCommand.Encode("try-1", put).Span);
+        KvResult first = Apply(Guards.Once("try-1", put).Span);
         Apply(PutCommand.Encode("k"u8, "2"u8));
         Reload();
 
-        KvResult again = Apply(IdempotentCommand.Encode("try-1", put).Span);
+        KvResult again = Apply(Guards.Once("try-1", put).Span);
 
         Assert.Equal((first.Status, first.Revision, first.Version), (again.Status, again.Revision, again.Version));
-        Assert.Equal(KvStatus.KeyReused, Apply(IdempotentCommand.Encode("try-1", PutCommand.Encode("k"u8, "3"u8)).Span).Status);
+        Assert.Equal(KvStatus.KeyReused, Apply(Guards.Once("try-1", PutCommand.Encode("k"u8, "3"u8)).Span).Status);
         Assert.True(_store.Current.TryGet("k"u8, _store.Current.Revision, out KvItem item));
         Assert.Equal("2", Bytes.Text(item.Value));
+    }
+
+    [Fact]
+    public void Idempotent_SameCommandWithAnotherFence_IsAnotherRequest()
+    {
+        long token = Acquire("a").Version;
+        byte[] put = PutCommand.Encode("k"u8, "1"u8);
+        Apply(Guards.Once("x", Guards.Fenced("job", token, put).Span).Span);
+
+        Assert.Equal(KvStatus.KeyReused, Apply(Guards.Once("x", Guards.Fenced("job", token + 1, put).Span).Span).Status);
+        Assert.Equal(KvStatus.KeyReused, Apply(Guards.Once("x", put).Span).Status);
     }
 
     [Fact]
     public void Idempotent_RefusedCommand_IsRefusedAgainAlthoughItWouldPassNow()
     {
         byte[] put = PutCommand.Encode("k"u8, "1"u8, new KvCondition(KvConditionKind.Exists, 0));
-        Assert.Equal(KvStatus.ConditionFailed, Apply(IdempotentCommand.Encode("x", put).Span).Status);
+        Assert.Equal(KvStatus.ConditionFailed, Apply(Guards.Once("x", put).Span).Status);
         Apply(PutCommand.Encode("k"u8, "2"u8));
 
-        Assert.Equal(KvStatus.ConditionFailed, Apply(IdempotentCommand.Encode("x", put).Span).Status);
+        Assert.Equal(KvStatus.ConditionFailed, Apply(Guards.Once("x", put).Span).Status);
     }
 
     [Fact]
     public void Idempotent_AfterTenMinutes_IsExecutedAgain()
     {
         byte[] put = PutCommand.Encode("k"u8, "1"u8);
-        Apply(IdempotentCommand.Encode("x", put).Span);
-        _timeMs += IdempotentCommand.RememberedMs - 1;
-        Assert.Equal(1, Apply(IdempotentCommand.Encode("x", put).Span).Version);
+        Apply(Guards.Once("x", put).Span);
+        _timeMs += Idempotency.RememberedMs - 1;
+        Assert.Equal(1, Apply(Guards.Once("x", put).Span).Version);
         _timeMs++;
 
-        Assert.Equal(2, Apply(IdempotentCommand.Encode("x", put).Span).Version);
+        Assert.Equal(2, Apply(Guards.Once("x", put).Span).Version);
     }
 
     [Fact]
@@ -282,12 +294,12 @@ public sealed class LockTests
     {
         for (int i = 0; i < 20; i++)
         {
-            Apply(IdempotentCommand.Encode("burst" + i, PutCommand.Encode("k"u8, "1"u8)).Span);
+            Apply(Guards.Once("burst" + i, PutCommand.Encode("k"u8, "1"u8)).Span);
         }
 
         _timeMs += 24 * 3_600_000;
 
-        Assert.Equal(21, Apply(IdempotentCommand.Encode("burst19", PutCommand.Encode("k"u8, "1"u8)).Span).Version);
+        Assert.Equal(21, Apply(Guards.Once("burst19", PutCommand.Encode("k"u8, "1"u8)).Span).Version);
     }
 
     [Theory]
@@ -305,7 +317,7 @@ public sealed class LockTests
             operations = outer;
         }
 
-        byte[] command = IdempotentCommand.Encode("t", new KvTransaction([], operations, new KvOperations()).Encode().Span).ToArray();
+        byte[] command = Guards.Once("t", new KvTransaction([], operations, new KvOperations()).Encode().Span).ToArray();
         Assert.Null(KvCommand.CheckRequest(command));
 
         Assert.Equal(Apply(command).Revision, Apply(command).Revision);
@@ -323,7 +335,7 @@ public sealed class LockTests
         KvOperations operations = new();
         operations.Delete(new DeleteRangeCommand(Bytes.Range("r", "s")));
         operations.Put(new PutCommand("after"u8, "1"u8));
-        byte[] command = IdempotentCommand.Encode("t", new KvTransaction([], operations, new KvOperations()).Encode().Span).ToArray();
+        byte[] command = Guards.Once("t", new KvTransaction([], operations, new KvOperations()).Encode().Span).ToArray();
 
         KvResult first = Apply(command);
         KvResult again = Apply(command);
@@ -333,16 +345,15 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Wrapped_CommandsOnlyInOneOrder()
+    public void Header_AroundAnotherHeaderOrNoRequest_IsRefused()
     {
         byte[] put = PutCommand.Encode("k"u8, "1"u8);
-        ReadOnlyMemory<byte> fenced = FencedCommand.Encode("job", 1, put);
+        ReadOnlyMemory<byte> fenced = Guards.Fenced("job", 1, put);
 
-        Assert.Null(KvCommand.CheckRequest(IdempotentCommand.Encode("x", fenced.Span).Span));
-        Assert.NotNull(KvCommand.CheckRequest(FencedCommand.Encode("job", 1, IdempotentCommand.Encode("x", put).Span).Span));
-        Assert.NotNull(KvCommand.CheckRequest(FencedCommand.Encode("job", 1, fenced.Span).Span));
-        Assert.NotNull(KvCommand.CheckRequest(IdempotentCommand.Encode("x", new ExpireLeasesCommand(1).Encode().Span).Span));
-        Assert.NotNull(KvCommand.CheckRequest(IdempotentCommand.Encode("x", []).Span));
+        Assert.Null(KvCommand.CheckRequest(Guards.Once("x", fenced.Span).Span));
+        Assert.NotNull(KvCommand.CheckRequest(GuardedCommand.Encode(account: 3, fenced).Span));
+        Assert.NotNull(KvCommand.CheckRequest(Guards.Once("x", new ExpireLeasesCommand(1).Encode().Span).Span));
+        Assert.NotNull(KvCommand.CheckRequest(Guards.Once("x", []).Span));
     }
 
     [Fact]
@@ -350,7 +361,7 @@ public sealed class LockTests
     {
         Acquire("a");
         Acquire("b");
-        Apply(IdempotentCommand.Encode("x", PutCommand.Encode("k"u8, "1"u8)).Span);
+        Apply(Guards.Once("x", PutCommand.Encode("k"u8, "1"u8)).Span);
         string hash = _store.Current.Hash;
         Reload();
 

@@ -5,6 +5,7 @@ using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.Leases;
 
@@ -80,18 +81,18 @@ public sealed class MixedCommandsTests
         {
             string name = Locks[_random.Next(3)];
             long token = TokenOf(Support.Bytes.Of(name));
-            command = FencedCommand.Encode(name, token + (_random.Next(5) == 0 ? 1 : 0), command).ToArray();
+            command = Guards.Fenced(name, token + (_random.Next(5) == 0 ? 1 : 0), command).ToArray();
         }
 
         command = kind switch
         {
-            2 or 3 => IdempotentCommand.Encode("o" + _random.Next(12), command).ToArray(),
-            4 => IdempotentCommand.Encode(new SessionKey(Math.Abs(Lease()), _random.Next(4, 12)).ToString(), command, _random.Next(4)).ToArray(),
+            2 or 3 => Guards.Once("o" + _random.Next(12), command).ToArray(),
+            4 => Guards.Once(new SessionKey(Math.Abs(Lease()), _random.Next(4, 12)).ToString(), command, _random.Next(4)).ToArray(),
             _ => command,
         };
 
         // Most of them are from an existing account.
-        return _random.Next(3) == 0 ? command : AuthorizedCommand.Encode(_random.Next(1, 6), command).ToArray();
+        return _random.Next(3) == 0 ? command : Guards.As(_random.Next(1, 6), command).ToArray();
     }
 
     /// <summary>Changes users and roles, which decides who may do the rest.</summary>

@@ -2,6 +2,7 @@ using RaftStore.Kv.Commands;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.Leases;
 
@@ -36,9 +37,9 @@ public sealed class SessionTests
             Put(session, sequence);
         }
 
-        _timeMs += IdempotentCommand.RememberedMs / 2;
+        _timeMs += Idempotency.RememberedMs / 2;
         Apply(new RenewLeasesCommand([session]).Encode());
-        _timeMs += IdempotentCommand.RememberedMs / 2;
+        _timeMs += Idempotency.RememberedMs / 2;
 
         for (int sequence = 15; sequence <= 20; sequence++)
         {
@@ -49,11 +50,11 @@ public sealed class SessionTests
     [Fact]
     public void Key_LongResult_IsRememberedAsAppliedOnly()
     {
-        Apply(PutCommand.Encode("k"u8, new byte[IdempotentCommand.MaxResultBytes]));
+        Apply(PutCommand.Encode("k"u8, new byte[Idempotency.MaxResultBytes]));
         ReadOnlyMemory<byte> put = PutCommand.Encode("k"u8, "new"u8, wantsPrevious: true);
 
-        Assert.Equal(IdempotentCommand.MaxResultBytes, Apply(IdempotentCommand.Encode("once", put.Span)).Previous!.Value.Value.Length);
-        Assert.Equal(KvStatus.ResultForgotten, Apply(IdempotentCommand.Encode("once", put.Span)).Status);
+        Assert.Equal(Idempotency.MaxResultBytes, Apply(Guards.Once("once", put.Span)).Previous!.Value.Value.Length);
+        Assert.Equal(KvStatus.ResultForgotten, Apply(Guards.Once("once", put.Span)).Status);
         Assert.True(_store.Current.TryGet("k"u8, _store.Current.Revision, out KvItem item));
         Assert.Equal(2, item.Version);
     }
@@ -83,12 +84,12 @@ public sealed class SessionTests
         Apply(new ExpireLeasesCommand(1).Encode());
         for (int i = 1; i <= 3; i++)
         {
-            _timeMs += IdempotentCommand.RememberedMs - 1;
+            _timeMs += Idempotency.RememberedMs - 1;
             Apply(new ExpireLeasesCommand(1).Encode());
             Assert.Equal(KvStatus.Done, Put(session, i).Status);
         }
 
-        _timeMs += IdempotentCommand.RememberedMs;
+        _timeMs += Idempotency.RememberedMs;
         Apply(new ExpireLeasesCommand(1).Encode());
 
         Assert.Equal(KvStatus.SessionExpired, Put(session, 4).Status);
@@ -109,30 +110,30 @@ public sealed class SessionTests
     [InlineData("5.2", 3)]
     [InlineData("free", 1)]
     public void Acknowledgement_NotBelowItsOwnKey_IsMalformed(string key, long acknowledged) =>
-        Assert.NotNull(KvCommand.CheckRequest(IdempotentCommand.Encode(key, PutCommand.Encode("k"u8, "1"u8), acknowledged).Span));
+        Assert.NotNull(KvCommand.CheckRequest(Guards.Once(key, PutCommand.Encode("k"u8, "1"u8), acknowledged).Span));
 
     [Fact]
     public void Table_Full_RefusesNewKeysAndForgetsNothing()
     {
-        byte[] put = PutCommand.Encode("k"u8, new byte[IdempotentCommand.MaxResultBytes - 1000], wantsPrevious: true);
+        byte[] put = PutCommand.Encode("k"u8, new byte[Idempotency.MaxResultBytes - 1000], wantsPrevious: true);
         Apply(put);
         int taken = 0;
-        while (Apply(IdempotentCommand.Encode("key" + taken, put)) is { Status: KvStatus.Done })
+        while (Apply(Guards.Once("key" + taken, put)) is { Status: KvStatus.Done })
         {
             taken++;
         }
 
         Assert.InRange(taken, 16_000, 18_000);
-        Assert.Equal(KvStatus.TooManyKeys, Apply(IdempotentCommand.Encode("another", put)).Status);
-        Assert.Equal(2, Apply(IdempotentCommand.Encode("key0", put)).Version);
-        _timeMs += IdempotentCommand.RememberedMs;
-        Assert.Equal(KvStatus.Done, Apply(IdempotentCommand.Encode("another", put)).Status);
+        Assert.Equal(KvStatus.TooManyKeys, Apply(Guards.Once("another", put)).Status);
+        Assert.Equal(2, Apply(Guards.Once("key0", put)).Version);
+        _timeMs += Idempotency.RememberedMs;
+        Assert.Equal(KvStatus.Done, Apply(Guards.Once("another", put)).Status);
     }
 
-    private long Open() => Apply(new GrantLeaseCommand(0, IdempotentCommand.RememberedMs).Encode()).Lease!.Value.Id;
+    private long Open() => Apply(new GrantLeaseCommand(0, Idempotency.RememberedMs).Encode()).Lease!.Value.Id;
 
     private KvResult Put(long session, long sequence, long acknowledged = 0) =>
-        Apply(IdempotentCommand.Encode(new SessionKey(session, sequence).ToString(), PutCommand.Encode("k"u8, "1"u8), acknowledged));
+        Apply(Guards.Once(new SessionKey(session, sequence).ToString(), PutCommand.Encode("k"u8, "1"u8), acknowledged));
 
     private KvResult Apply(ReadOnlyMemory<byte> command)
     {

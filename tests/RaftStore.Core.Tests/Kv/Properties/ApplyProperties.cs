@@ -5,6 +5,7 @@ using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.Properties;
 
@@ -57,7 +58,7 @@ public sealed class ApplyProperties
                     new Step(put).ApplyTo(store);
                 }
 
-                KvResult result = new Step(IdempotentCommand.Encode("key", transaction).ToArray(), IdempotentCommand.RememberedMs).ApplyTo(store);
+                KvResult result = new Step(Guards.Once("key", transaction).ToArray(), Idempotency.RememberedMs).ApplyTo(store);
                 Assert.True(result.EncodedBytes <= KvResult.MaxBytes, $"the result has {result.EncodedBytes} bytes");
             },
             iter: 80, threads: 1, print: Convert.ToHexString);
@@ -152,13 +153,12 @@ public sealed class ApplyProperties
         Assert.All(result.Parts, part => AssertReadable(permissions, part));
     }
 
-    private static long SenderOf(byte[] command) => CommandLayout.TryRead(command, out AuthorizedCommand acting) ? acting.Account : 0;
+    private static long SenderOf(byte[] command) => CommandLayout.TryRead(command, out GuardedCommand acting) ? acting.Account : 0;
 
     private static byte[] KindsIn(ReadOnlySpan<byte> command) => command switch
     {
         [] => [],
-        _ when CommandLayout.TryRead(command, out AuthorizedCommand acting) => [command[0], .. KindsIn(acting.Inner)],
-        _ when CommandLayout.TryRead(command, out IdempotentCommand once) => [command[0], .. KindsIn(once.Inner)],
+        _ when CommandLayout.TryRead(command, out GuardedCommand acting) => [command[0], .. KindsIn(acting.Inner)],
         _ => [command[0]],
     };
 }

@@ -7,6 +7,7 @@ using RaftStore.Kv.Locks;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.Properties;
 
@@ -23,7 +24,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     private static readonly Gen<long> Number = Gen.Frequency((3, Gen.Long[1, 6]), (1, Extreme));
     private static readonly Gen<long> Positive = Gen.Frequency((3, Gen.Long[1, 4]), (1, Gen.OneOf(int.MaxValue, long.MaxValue - 1, long.MaxValue)));
     private static readonly Gen<long> Optional = Gen.Frequency((8, Gen.Const(0L)), (1, Number));
-    private static readonly Gen<long> Ttl = Gen.OneOf(KvLease.MinTtlMs, IdempotentCommand.RememberedMs, KvLease.MaxTtlMs);
+    private static readonly Gen<long> Ttl = Gen.OneOf(KvLease.MinTtlMs, Idempotency.RememberedMs, KvLease.MaxTtlMs);
     private static readonly Gen<string> Lock = Gen.Frequency((6, "a"), (2, "b"), (1, new string('é', LockClaim.MaxTextBytes / 2)));
     private static readonly Gen<string> Name = Gen.OneOf("a", "b", AuthRole.Root, new string('z', AuthRecord.MaxNameLength));
 
@@ -46,7 +47,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         Gen.Frequency(
             (6, Bytes.Of("a")), (3, Bytes.Of("a\0")), (6, Bytes.Of("b")), (3, Bytes.Of("c")), (1, [0]),
             (1, [.. Enumerable.Repeat(byte.MaxValue, HardLimits.MaxKeyBytes)])),
-        Gen.Frequency((4, []), (4, Bytes.Of("x")), (4, Bytes.Of("y")), (1, new byte[IdempotentCommand.MaxResultBytes])));
+        Gen.Frequency((4, []), (4, Bytes.Of("x")), (4, Bytes.Of("y")), (1, new byte[Idempotency.MaxResultBytes])));
 
     /// <summary>Sets and removes quotas on nested and binary prefixes, with limits that the small keys and values reach.</summary>
     internal static Gen<byte[]> Quota { get; } = Gen.Select(
@@ -76,6 +77,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     /// <summary>Requests about leases, locks and their keys.</summary>
     internal Gen<byte[]> Coordination => Gen.Frequency(
         (4, Put(Condition)),
+        (1, Gen.Select(key, Number, Gen.OneOf(Ttl, Gen.Const(0L)), (counter, amount, ttlMs) => Encode(new IncrementCommand(counter, amount, ttlMs)))),
         (2, Gen.Select(LeaseId, Ttl, Gen.Bool, (id, ttlMs, isSession) => Encode(new GrantLeaseCommand(id, ttlMs, isSession)))),
         (1, Gen.Frequency((20, LeaseId.Array[1, 3]), (1, LeaseId.Array[RenewLeasesCommand.MaxCount])).Select(ids => Encode(new RenewLeasesCommand(ids)))),
         (1, LeaseId.Select(id => Encode(new RevokeLeaseCommand(id)))),
@@ -153,20 +155,20 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         where TCommand : IKvCommand, allows ref struct => command.Encode().ToArray();
 
     /// <summary>Root's command that deletes a user of <see cref="EnableAuth"/>.</summary>
-    internal static byte[] RemoveUser(KvView view, string name) => AuthorizedCommand.Encode(Root, Encode(
+    internal static byte[] RemoveUser(KvView view, string name) => Guards.As(Root, Encode(
         new AuthChange(view.Table<AuthView>().Revision, IsEnabled: true) { Removals = [new AuthAccount(name, IsToken: false, 0, "", 0, 0, [])] })).ToArray();
 
     /// <summary>Wraps some requests in a fence, an idempotency key and an account.</summary>
     internal static Gen<byte[]> Guarded(Gen<byte[]> request)
     {
         Gen<string> keys = Gen.Frequency(
-            (1, Name.Where(IdempotentCommand.IsKey)), (3, Gen.Select(LeaseId, Positive, (session, sequence) => new SessionKey(session, sequence).ToString())));
+            (1, Name.Where(Idempotency.IsKey)), (3, Gen.Select(LeaseId, Positive, (session, sequence) => new SessionKey(session, sequence).ToString())));
         Gen<long> accounts = Gen.Frequency((5, Gen.Const(Root)), (4, Gen.Const(3L)), (4, Gen.Long[1, 7]), (1, Positive));
         Gen<byte[]> fenced = Gen.Frequency(
-            (12, request), (1, Gen.Select(request, Lock, Positive, (inner, name, token) => FencedCommand.Encode(name, token, inner).ToArray())));
+            (12, request), (1, Gen.Select(request, Lock, Positive, (inner, name, token) => Guards.Fenced(name, token, inner).ToArray())));
         Gen<byte[]> once = Gen.Frequency((3, fenced), (1, Gen.Select(fenced, keys, Gen.Bool,
-            (inner, key, acknowledges) => IdempotentCommand.Encode(key, inner, acknowledges ? (SessionKey.Parse(key)?.Sequence ?? 1) - 1 : 0).ToArray())));
-        return Gen.Frequency((1, once), (6, Gen.Select(once, accounts, (inner, account) => AuthorizedCommand.Encode(account, inner).ToArray())));
+            (inner, key, acknowledges) => Guards.Once(key, inner, acknowledges ? (SessionKey.Parse(key)?.Sequence ?? 1) - 1 : 0).ToArray())));
+        return Gen.Frequency((1, once), (6, Gen.Select(once, accounts, (inner, account) => Guards.As(account, inner).ToArray())));
     }
 
     /// <summary>Transactions that nest up to this depth. An operation may be repeated, up to the limits.</summary>

@@ -16,7 +16,7 @@ internal sealed record Step(byte[] Command, long ElapsedMs = 0, NodeEvent After 
         checksPermissions,
         Gen.Select(
             commands,
-            Gen.Frequency((20, 0L), (5, 1), (5, KvLease.MinTtlMs), (3, IdempotentCommand.RememberedMs), (1, KvLease.MaxTtlMs)),
+            Gen.Frequency((20, 0L), (5, 1), (5, KvLease.MinTtlMs), (3, Idempotency.RememberedMs), (1, KvLease.MaxTtlMs)),
             Gen.Frequency((8, NodeEvent.None), (1, NodeEvent.Snapshot), (1, NodeEvent.Restart)),
             (command, elapsedMs, after) => new Step(command, elapsedMs, after)).Array[1, 60],
         Step[] (isEnabled, steps) => [new Step(isEnabled ? CommandGenerators.EnableAuth : []), .. steps]);

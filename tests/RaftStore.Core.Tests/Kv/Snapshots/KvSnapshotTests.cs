@@ -72,7 +72,7 @@ public sealed class KvSnapshotTests
             // dropped revision, events owed
             + "0500000000000000" + "0000000000000000" + GoldenNumbers
             // hash over the tables, state hash
-            + "BB57011ECD61715CEEC3B8CA322F0B51" + "37025C6243525E31A1238DA6A2A7525F"
+            + "98A7D1682512357984B3C0BB5A427F1E" + "045D73FAFF3301B05ECC191FC9BFE6F5"
             + GoldenSettings
             + GoldenRules
             + GoldenKeys;

@@ -5,6 +5,7 @@ using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Kv.Tests.Tables;
 
@@ -75,7 +76,7 @@ public sealed class QuotaTests : IDisposable
     [Fact]
     public void Idempotent_RefusedByAQuota_PassesWithTheSameKeyOnceThereIsSpace()
     {
-        byte[] once = IdempotentCommand.Encode("key", Put("a", 9)).ToArray();
+        byte[] once = Guards.Once("key", Put("a", 9)).ToArray();
         Succeed(Set("a", 9));
 
         Assert.Equal(("a", 0L, 9L), RefusalOf(once));
@@ -121,7 +122,7 @@ public sealed class QuotaTests : IDisposable
     {
         Succeed(CommandGenerators.EnableAuth);
 
-        Assert.Equal(KvStatus.Forbidden, new Step(AuthorizedCommand.Encode(3, Set("a")).ToArray()).ApplyTo(_store).Status);
+        Assert.Equal(KvStatus.Forbidden, new Step(Guards.As(3, Set("a")).ToArray()).ApplyTo(_store).Status);
     }
 
     [Fact]

@@ -5,6 +5,7 @@ using RaftStore.Kv.Commands;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Node.Tests.Snapshots;
+using RaftStore.Simulation.Clients;
 using RaftStore.Storage.Wal;
 
 namespace RaftStore.Node.Tests.Runtime;
@@ -49,7 +50,7 @@ public sealed class HookTests
             cluster.Await(cluster.Write(leader, $"k{i}", "1"));
         }
 
-        ReadOnlyMemory<byte> delete = AuthorizedCommand.Encode(ada.Number, DeleteRangeCommand.Encode(KeyRange.From(default)));
+        ReadOnlyMemory<byte> delete = Guards.As(ada.Number, DeleteRangeCommand.Encode(KeyRange.From(default)));
         cluster.Await(leader.Replica.WriteAsync(delete, cluster.NowMs + 60_000));
 
         Assert.Equal((leader.Replica.View!.AppliedIndex, "ada"), Assert.Single(observer.SlowEntries));

@@ -3,6 +3,7 @@ using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Tests.Harness;
 using RaftStore.Raft;
+using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Node.Tests.Runtime;
 
@@ -240,7 +241,7 @@ public sealed class NodeCapacityTests
         TestNode leader = cluster.RunUntilLeader();
         Assert.All(nodes == 1 ? cluster.Nodes : cluster.Followers, node => node.Disk.CapacityBytes = 6 << 20);
         Assert.Equal(KvStatus.Done, Do(cluster, new AuthChange(0, hasUsers).Encode().ToArray()).Result.Status);
-        byte[] put = AuthorizedCommand.Encode(AuthAccount.ClusterNumber, TestCluster.Put("k", new string('x', 4000))).ToArray();
+        byte[] put = Guards.As(AuthAccount.ClusterNumber, TestCluster.Put("k", new string('x', 4000))).ToArray();
 
         for (int i = 0; i < 1200; i++)
         {

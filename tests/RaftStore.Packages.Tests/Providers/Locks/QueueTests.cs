@@ -35,7 +35,7 @@ public sealed class QueueTests(SingleNode node) : IClassFixture<SingleNode>
         await all;
 
         Assert.Equal(order.Order(), order);
-        Assert.Equal((Waiters + 2, 0), (counting.Count("CommitAsync"), counting.Count("CountAsync")));
+        Assert.Equal((0, Waiters + 2), (counting.Count("CommitAsync"), counting.Count("CountAsync")));
         Assert.Equal((1, 1), (counting.Count("ListPagesAsync"), counting.Count("WatchAsync")));
         await AwaitKeysAsync(1);
     }

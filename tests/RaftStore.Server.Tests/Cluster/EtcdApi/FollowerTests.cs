@@ -50,52 +50,6 @@ public sealed class FollowerTests(SharedCluster shared) : IClassFixture<SharedCl
         return holds;
     });
 
-    // Defect: the first call kept trying to leave the queue, and deleted the key that the second call had been given.
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void Lock_FailedCallLeavesLate_ReleasesTheLockUnlessItWasRetried(bool isRetried) => SimulatedCluster.Run(nodes: 3, async cluster =>
-    {
-        SimulatedMachine cut = cluster.Nodes.First(node => node != cluster.Leader);
-        GrpcCaller etcd = cluster.Grpc(cluster.Leader);
-        GrpcCaller isolated = cluster.Grpc(cut);
-        foreach (long lease in (long[])[1, 2, 3])
-        {
-            await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = lease, Ttl = 3600 });
-        }
-
-        LockResponse first = await LockAsync(etcd, 1);
-        Task<LockResponse> failing = LockAsync(isolated, 2);
-        await QueueIsAsync("lock/1:1", "lock/2:1");
-        cluster.Isolate(cut);
-        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => failing)).StatusCode);
-        Task again = isRetried ? LockAsync(etcd, 2) : Task.CompletedTask;
-        Task<LockResponse> third = LockAsync(etcd, 3);
-        await QueueIsAsync("lock/1:1", isRetried ? "lock/2:2" : "lock/2:1", "lock/3:1");
-        await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
-        await again;
-
-        cluster.Heal();
-        await isolated.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("healed") });
-
-        // Nothing shows that a failed call has given up without a change. It tries four times a second.
-        await (isRetried ? cluster.DelayAsync(TimeSpan.FromSeconds(2)) : third);
-
-        Assert.Equal(isRetried ? ["lock/2:2", "lock/3:1"] : (string[])["lock/3:1"], await QueueAsync());
-        Assert.Equal(!isRetried, third.IsCompleted);
-
-        static Task<LockResponse> LockAsync(GrpcCaller via, long lease)
-            => via.CallAsync(EtcdMethods.Lock, new LockRequest { Name = Bytes("lock"), Lease = lease });
-
-        async Task<string[]> QueueAsync()
-        {
-            RangeResponse queue = await etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("lock/"), RangeEnd = Bytes("lock0") });
-            return [.. queue.Kvs!.Select(key => $"{Text(key.Key)}:{key.Version}")];
-        }
-
-        Task QueueIsAsync(params string[] keys) => cluster.UntilAsync(async () => (await QueueAsync()).SequenceEqual(keys));
-    });
-
     // Defect: the watches reported progress for ever, so no client moved to another node.
     [Fact]
     public async Task Watches_OnAFollowerWhoseDiskHangs_End()

@@ -57,6 +57,7 @@ public sealed class SharedLockTests
         GrpcCaller etcd = cluster.Grpc();
         await using RaftStoreClient client = cluster.Client();
         using GrpcStream<LeaderRequest, LeaderResponse> observer = etcd.Open(EtcdMethods.Observe, new LeaderRequest { Name = Bytes(Name) });
+        observer.Complete();
         await cluster.DelayAsync(Settling);
         await client.PutAsync(Name + "/state", "not a candidate");
 
@@ -84,23 +85,69 @@ public sealed class SharedLockTests
     public void Lock_OtherCallWithTheSameLeaseFails_KeepsWaiting(bool isFirstThatFails) => SimulatedCluster.Run(nodes: 1, async cluster =>
     {
         GrpcCaller etcd = cluster.Grpc();
-        using HttpClient impatient = cluster.Http();
-        impatient.DefaultRequestHeaders.Add("Grpc-Timeout", "1S");
         LockResponse holder = await LockAsync(etcd, await GrantAsync(etcd));
-        long lease = await GrantAsync(etcd);
+        LockRequest request = new() { Name = Bytes(Name), Lease = await GrantAsync(etcd) };
+        using GrpcStream<LockRequest, LockResponse> first = await StartAsync();
+        using GrpcStream<LockRequest, LockResponse> second = await StartAsync();
 
-        Task<HttpResponseMessage>? failing = isFirstThatFails ? FailAsync() : null;
-        await QueuedAsync(cluster, isFirstThatFails ? 2 : 1);
-        Task<LockResponse> staying = LockAsync(etcd, lease);
-        await QueuedAsync(cluster, 2);
-        using HttpResponseMessage failed = await (failing ?? FailAsync());
+        (isFirstThatFails ? first : second).Dispose();
+
+        Task<LockResponse?> staying = (isFirstThatFails ? second : first).ReadAsync();
         await cluster.DelayAsync(Settling);
-        Assert.False(failed.IsSuccessStatusCode || staying.IsCompleted);
-
+        Assert.False(staying.IsCompleted);
         await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = holder.Key });
-        await staying;
+        Assert.NotNull(await staying);
 
-        Task<HttpResponseMessage> FailAsync() => impatient.PostAsJsonAsync("/v3/lock/lock", new { name = Bytes(Name), lease });
+        async Task<GrpcStream<LockRequest, LockResponse>> StartAsync()
+        {
+            GrpcStream<LockRequest, LockResponse> call = etcd.Open(EtcdMethods.Lock, request);
+            call.Complete();
+            await cluster.DelayAsync(Settling);
+            return call;
+        }
+    });
+
+    // Defect: the first call kept trying to leave the queue, and deleted the key that the second call had been given.
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Lock_FailedCallLeavesLate_ReleasesTheLockUnlessItWasRetried(bool isRetried) => SimulatedCluster.Run(nodes: 3, async cluster =>
+    {
+        SimulatedMachine cut = cluster.Nodes.First(node => node != cluster.Leader);
+        GrpcCaller etcd = cluster.Grpc(cluster.Leader);
+        GrpcCaller isolated = cluster.Grpc(cut);
+        foreach (long lease in (long[])[1, 2, 3])
+        {
+            await etcd.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = lease, Ttl = 3600 });
+        }
+
+        LockResponse first = await LockAsync(etcd, 1);
+        Task<LockResponse> failing = LockAsync(isolated, 2);
+        await QueueIsAsync("job/1:1", "job/2:1");
+        cluster.Isolate(cut);
+        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => failing)).StatusCode);
+        Task again = isRetried ? LockAsync(etcd, 2) : Task.CompletedTask;
+        Task<LockResponse> third = LockAsync(etcd, 3);
+        await QueueIsAsync("job/1:1", isRetried ? "job/2:2" : "job/2:1", "job/3:1");
+        await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
+        await again;
+
+        cluster.Heal();
+        await isolated.CallAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("healed") });
+
+        // Nothing shows that a failed call has given up without a change. It tries four times a second.
+        await (isRetried ? cluster.DelayAsync(TimeSpan.FromSeconds(2)) : third);
+
+        Assert.Equal(isRetried ? ["job/2:2", "job/3:1"] : (string[])["job/3:1"], await QueueAsync());
+        Assert.Equal(!isRetried, third.IsCompleted);
+
+        async Task<string[]> QueueAsync()
+        {
+            RangeResponse queue = await etcd.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Bytes("job/"), RangeEnd = Bytes("job0") });
+            return [.. queue.Kvs!.Select(key => $"{Text(key.Key)}:{key.Version}")];
+        }
+
+        Task QueueIsAsync(params string[] keys) => cluster.UntilAsync(async () => (await QueueAsync()).SequenceEqual(keys));
     });
 
     // The later request is the one that may delete the key, so the earlier one must write the key again before it returns the lock.

@@ -59,6 +59,18 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
     }
 
     [Fact]
+    public async Task Export_PrefixWithALock_LeavesOutItsKey()
+    {
+        await using ILockHandle held = await store.Client.Locks.AcquireAsync(_prefix + "job");
+        await store.Client.PutAsync(_prefix + "state", "running", new PutOptions { Lease = held.Lease });
+
+        Shell.Ran exported = await store.RunAsync("export", _prefix);
+
+        Assert.Contains(_prefix + "state", Assert.Single(exported.Text.Split('\n', StringSplitOptions.RemoveEmptyEntries)), StringComparison.Ordinal);
+        Assert.Contains("left out 1 key of locks", exported.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Export_AtARevision_IsTheDocumentOfThatTime()
     {
         const string Document = """{"a":[0,1,2,3,4,5,6,7,8,9,10],"b":{"c":true,"d":"1.50","e":0.25}}""";

@@ -46,7 +46,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
     /// <summary>Handles <c>POST /v1/sessions</c>. A session is a lease whose TTL equals the retention time for the results of idempotent writes.</summary>
     private async ValueTask<Problem?> OpenSessionAsync(HttpContext context, ApiRequest request)
     {
-        ChangeOutcome outcome = await store.WriteAsync(request.Call, new GrantLeaseCommand(0, IdempotentCommand.RememberedMs, IsSession: true));
+        ChangeOutcome outcome = await store.WriteAsync(request.Call, new GrantLeaseCommand(0, Idempotency.RememberedMs, IsSession: true));
         return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
 
@@ -95,7 +95,8 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
     private async ValueTask<Problem?> GrantAsync(HttpContext context, ApiRequest request)
     {
         (GrantLeaseRequest body, Problem? refused) = await bodies.ReadJsonAsync<GrantLeaseRequest>(context, request);
-        (long ttlMs, long id) = (0, 0);
+        long ttlMs = 0;
+        long id = 0;
         refused ??= TimeToLive.Parse(body.Ttl, out ttlMs)
             ?? (body.Id is null || TryParseId(body.Id, out id)
                 ? null : JsonBody.Invalid("'id' must be a whole number other than 0. Leave it out to get a free one."));

@@ -85,7 +85,8 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
             return malformed;
         }
 
-        (byte[]? start, byte[]? end) = (Parameters.Start.Of(target), Parameters.End.Of(target));
+        byte[]? start = Parameters.Start.Of(target);
+        byte[]? end = Parameters.End.Of(target);
         if (end is not null && (start ?? []).AsSpan().SequenceCompareTo(end) >= 0)
         {
             return new Problem(ProblemType.InvalidParameter, "'start' must come before 'end': no key is in that range.");

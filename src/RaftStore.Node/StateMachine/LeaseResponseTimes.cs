@@ -1,7 +1,7 @@
 using RaftStore.Kv.Tables;
 using RaftStore.Node.Loop;
 
-namespace RaftStore.Node.Leases;
+namespace RaftStore.Node.StateMachine;
 
 /// <summary>Remembers when clients got the responses to their grants and renewals. The state machine counts a TTL from the proposal, but a
 /// client counts it from the response. A slow entry, a slow disk or a lagging follower can put seconds between the two. Event loop only.</summary>

@@ -1,0 +1,214 @@
+using System.Text.Unicode;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Locks;
+using RaftStore.Kv.State;
+
+namespace RaftStore.Kv.Commands;
+
+/// <summary>A client's command with a header that names its account, its idempotency key and its fence. Each of the three is optional. The account's
+/// permissions are checked when the entry is applied.</summary>
+/// <remarks>
+/// <code>
+///  0  kind 15, format 1, flags (bit 0: an account follows, 1: an idempotency key, 2: a fence), 0
+///  4  the account:          i64 its number; see <see cref="AuthAccount"/>
+///     the idempotency key:  i64 the acknowledged sequence number, u16 bytes of the key, the key in visible ASCII
+///     the fence:            i64 the token, u16 bytes of the lock's name, the name as UTF-8
+///     the command
+/// </code>
+/// </remarks>
+public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
+{
+    private const byte Kind = 15;
+    private const byte AccountFlag = 1;
+    private const byte OnceFlag = 2;
+    private const byte FenceFlag = 4;
+
+    /// <summary>The number and the length that come before the text of an idempotency key or a fence.</summary>
+    private const int FieldBytes = sizeof(long) + sizeof(ushort);
+
+    static byte ICommand<GuardedCommand>.Kind => Kind;
+
+    /// <summary>The caller's account; 0 if the caller is anonymous.</summary>
+    internal long Account { get; private init; }
+
+    /// <summary>Null if there is neither an idempotency key nor a fence.</summary>
+    internal WriteGuard? Guard { get; private init; }
+
+    internal ReadOnlySpan<byte> Inner { get; private init; }
+
+    /// <summary>The fence and the command, which a retry must repeat exactly.</summary>
+    private ReadOnlySpan<byte> Request { get; init; }
+
+    /// <summary>Puts the header in front of an encoded command. If there is nothing to put into it, returns the command itself.</summary>
+    /// <param name="account">The caller's account; 0 for none.</param>
+    public static ReadOnlyMemory<byte> Encode(long account, ReadOnlyMemory<byte> command, WriteGuard? guard = null)
+    {
+        int flags = (account != 0 ? AccountFlag : 0) | (guard?.OnceKey is not null ? OnceFlag : 0) | (guard?.Lock is not null ? FenceFlag : 0);
+        if (flags == 0)
+        {
+            return command;
+        }
+
+        int headerBytes = CommandLayout.StartBytes + (account != 0 ? sizeof(long) : 0) + BytesOf(guard?.OnceKey) + BytesOf(guard?.Lock);
+        byte[] guarded = GC.AllocateUninitializedArray<byte>(headerBytes + command.Length);
+        CommandLayout.WriteStart(guarded, Kind, (byte)flags);
+        Span<byte> rest = guarded.AsSpan(CommandLayout.StartBytes);
+        if (account != 0)
+        {
+            BinaryPrimitives.WriteInt64LittleEndian(rest, account);
+            rest = rest[sizeof(long)..];
+        }
+
+        if (guard is not null)
+        {
+            rest = WriteField(rest, guard.Acknowledged, guard.OnceKey);
+            rest = WriteField(rest, guard.Token, guard.Lock);
+        }
+
+        command.Span.CopyTo(rest);
+        return guarded;
+    }
+
+    static bool ICommand<GuardedCommand>.MayGrow(ReadOnlySpan<byte> bytes) => !TryRead(bytes, out GuardedCommand command) || KvCommand.MayGrow(command.Inner);
+
+    static bool ICommand<GuardedCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) =>
+        TryRead(bytes, out GuardedCommand command) && KvCommand.MayBeExpensive(command.Inner);
+
+    static string? ICommand<GuardedCommand>.Read(ReadOnlySpan<byte> bytes, out GuardedCommand command)
+    {
+        if (!TryRead(bytes, out command))
+        {
+            return "a command has a malformed account, idempotency key or fence";
+        }
+
+        return command.Inner is [Kind, ..] ? "a command has two headers" : KvCommand.CheckRequest(command.Inner);
+    }
+
+    /// <remarks>When the entry is applied, these are not yet the account's permissions, so <c>Apply</c> checks those itself.</remarks>
+    bool ICommand<GuardedCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => state is not null || IsAllowed(permissions);
+
+    KvResult ICommand<GuardedCommand>.Apply(ApplyContext entry)
+    {
+        entry.SetCaller(Account);
+        if (Guard is null)
+        {
+            return CommandRegistry.Find(Inner)!.Apply(Inner, entry);
+        }
+
+        // A remembered result reveals the same data as executing the command, so the permissions are checked first.
+        if (!IsAllowed(entry.Permissions))
+        {
+            return entry.Unchanged(entry.Permissions.IsAuthenticated ? KvStatus.Forbidden : KvStatus.Unauthenticated);
+        }
+
+        if (Guard.OnceKey is null)
+        {
+            return ApplyFenced(entry, Guard, Inner);
+        }
+
+        WriteGuard guard = Guard;
+        byte[] inner = Inner.ToArray();
+        return Idempotency.ApplyOnce(entry, Guard.OnceKey, Guard.Acknowledged, Hash128.Of(Request), () => ApplyFenced(entry, guard, inner));
+    }
+
+    private static KvResult ApplyFenced(ApplyContext entry, WriteGuard guard, ReadOnlySpan<byte> command)
+    {
+        if (guard.Lock is not null)
+        {
+            LockClaim? holder = entry.State.Locks.Holder(Encoding.UTF8.GetBytes(guard.Lock));
+            if (holder?.Token != guard.Token)
+            {
+                return entry.Refused(KvStatus.FenceFailed, holder);
+            }
+        }
+
+        return CommandRegistry.Find(command)!.Apply(command, entry);
+    }
+
+    private static int BytesOf(string? text) => text is null ? 0 : FieldBytes + Encoding.UTF8.GetByteCount(text);
+
+    /// <returns>The rest of the target.</returns>
+    private static Span<byte> WriteField(Span<byte> target, long number, string? text)
+    {
+        if (text is null)
+        {
+            return target;
+        }
+
+        int textBytes = Encoding.UTF8.GetBytes(text, target[FieldBytes..]);
+        BinaryPrimitives.WriteInt64LittleEndian(target, number);
+        BinaryPrimitives.WriteUInt16LittleEndian(target[sizeof(long)..], (ushort)textBytes);
+        return target[(FieldBytes + textBytes)..];
+    }
+
+    private static bool TryRead(ReadOnlySpan<byte> bytes, out GuardedCommand command)
+    {
+        command = default;
+        if (bytes is not [_, _, > 0 and <= (AccountFlag | OnceFlag | FenceFlag), 0, ..])
+        {
+            return false;
+        }
+
+        ReadOnlySpan<byte> rest = bytes[CommandLayout.StartBytes..];
+        long account = 0;
+        if ((bytes[2] & AccountFlag) != 0)
+        {
+            if (!BinaryPrimitives.TryReadInt64LittleEndian(rest, out account) || account <= 0)
+            {
+                return false;
+            }
+
+            rest = rest[sizeof(long)..];
+        }
+
+        long acknowledged = 0;
+        string? key = null;
+        if ((bytes[2] & OnceFlag) != 0 && !(TryReadField(ref rest, out acknowledged, out key) && Idempotency.IsValid(key, acknowledged)))
+        {
+            return false;
+        }
+
+        ReadOnlySpan<byte> request = rest;
+        long token = 0;
+        string? name = null;
+        if ((bytes[2] & FenceFlag) != 0 && !(TryReadField(ref rest, out token, out name) && token > 0 && LockClaim.IsName(name)))
+        {
+            return false;
+        }
+
+        WriteGuard? guard = key is null && name is null ? null : new WriteGuard(key, acknowledged, name, token);
+        command = new GuardedCommand { Account = account, Guard = guard, Request = request, Inner = rest };
+        return true;
+    }
+
+    private static bool TryReadField(scoped ref ReadOnlySpan<byte> rest, out long number, out string text)
+    {
+        number = 0;
+        text = "";
+        if (rest.Length < FieldBytes)
+        {
+            return false;
+        }
+
+        int end = FieldBytes + BinaryPrimitives.ReadUInt16LittleEndian(rest[sizeof(long)..]);
+        if (end > rest.Length || !Utf8.IsValid(rest[FieldBytes..end]))
+        {
+            return false;
+        }
+
+        number = BinaryPrimitives.ReadInt64LittleEndian(rest);
+        text = Encoding.UTF8.GetString(rest[FieldBytes..end]);
+        rest = rest[end..];
+        return true;
+    }
+
+    private bool IsAllowed(AccountPermissions permissions)
+    {
+        if (Guard?.Lock is { } name && !permissions.MayWrite(LockClaim.RangeOf(Encoding.UTF8.GetBytes(name))))
+        {
+            return false;
+        }
+
+        return permissions.IsAuthenticated && KvCommand.IsAllowed(Inner, permissions);
+    }
+}
