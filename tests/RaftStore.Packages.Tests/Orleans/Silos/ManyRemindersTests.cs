@@ -35,13 +35,15 @@ public sealed class ManyRemindersTests
     {
         // The nodes are processes, because the silo's activations fill this process's thread pool.
         using TestCluster cluster = await TestCluster.StartSecuredAsync(3);
-        string store = $"{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))};{cluster.RootLogin}";
+        string store = $"{string.Join(',', cluster.Nodes.Select(node => node.ClientAddress))};{cluster.RootLogin};Timeout=2m";
         Stopwatch clock = Stopwatch.StartNew();
         await using (TestSilo first = new(store, "first"))
         {
             await first.StartAsync();
             Log("the first silo runs");
-            foreach (int[] keys in Enumerable.Range(0, Reminders).Chunk(1000))
+
+            // Orleans gives each call 30 s, and on a busy machine a call also waits for the others in its chunk.
+            foreach (int[] keys in Enumerable.Range(0, Reminders).Chunk(200))
             {
                 await Task.WhenAll(keys.Select(key => first.Grains.GetGrain<IAlarmGrain>(key).SetAsync(TimeSpan.FromSeconds(30))));
             }
