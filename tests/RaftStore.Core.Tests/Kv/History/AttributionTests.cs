@@ -2,7 +2,6 @@ using RaftStore.Kv.Commands;
 using RaftStore.Kv.History;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Store;
-using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
 using RaftStore.Simulation.Clients;

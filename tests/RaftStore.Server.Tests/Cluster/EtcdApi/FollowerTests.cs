@@ -1,8 +1,5 @@
 using Grpc.Core;
 using RaftStore.Etcd;
-using RaftStore.Simulation;
-using RaftStore.Simulation.Http;
-using RaftStore.Simulation.Machines;
 using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Cluster.Tests.EtcdApi;
