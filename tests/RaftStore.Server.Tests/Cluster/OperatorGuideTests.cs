@@ -23,6 +23,8 @@ public sealed class OperatorGuideTests : IDisposable
 
     private async Task FollowAsync(params string[] pages)
     {
+        Requires.Programs("curl");
+
         // At the end, the first key must still exist, and the load generator must accept the same CA and login.
         string text = string.Concat(pages.Select(page => File.ReadAllText(Path.Combine(ServerProgram.RepositoryRoot, "docs", page + ".md"))))
             + "```bash\nkvctl bench put --clients 2 --duration 5s --warmup 0 >bench.txt 2>&1\nkvctl get greeting\n```\n\n```text\nhello\n```";
