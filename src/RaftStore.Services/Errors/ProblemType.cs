@@ -75,8 +75,8 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     [
         InvalidRequest, InvalidKey, InvalidParameter, InvalidCondition, InvalidCursor, FutureRevision, InvalidSetting, HostNotAllowed, NotSupported,
         Unauthenticated, Forbidden, KeyNotFound, NotFound, MemberNotFound, LeaseNotFound, UserNotFound, RoleNotFound, TokenNotFound,
-        QuotaNotFound, TooManyQuotas, AuthConflict, LeaseExists, LockNotHeld, LockHeld, SessionExpired, ResultForgotten,
-        MemberConflict, MemberUnreachable, TimeInDoubt, NotANumber, Overflow,
+        QuotaNotFound, TooManyQuotas, AuthConflict, LeaseExists, LockNotHeld, LockHeld, NotANumber, Overflow, SessionExpired, ResultForgotten,
+        MemberConflict, MemberUnreachable, TimeInDoubt,
         NotQuarantined, HashNotRecorded, MethodNotAllowed, RequestTimeout, Compacted, ConditionFailed, FenceFailed, ValueTooLarge,
         RangeTooLarge, UnsupportedMediaType, WrongCluster, KeyReused, RateLimited, Internal, NoLeader, Overloaded, ShuttingDown, Forming, Diverged,
         NotReady, NotCaughtUp, TooStale, NotProposed, Timeout, DiskFull, LeaseLimit, QuotaReached, PrefixQuotaReached,
