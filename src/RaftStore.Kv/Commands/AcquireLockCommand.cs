@@ -56,7 +56,22 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
     {
         byte[] owner = Encoding.UTF8.GetBytes(Owner);
         byte[] command = [.. new byte[HeaderBytes], .. Name, .. owner, .. Value ?? []];
-        int flags = (Waits ? WaitsFlag : 0) | (MustExist ? MustExistFlag : 0) | (Value is null ? 0 : HasValueFlag);
+        int flags = 0;
+        if (Waits)
+        {
+            flags |= WaitsFlag;
+        }
+
+        if (MustExist)
+        {
+            flags |= MustExistFlag;
+        }
+
+        if (Value is not null)
+        {
+            flags |= HasValueFlag;
+        }
+
         CommandLayout.WriteStart(command, Kind, (byte)flags);
         BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), Name.Length);
         BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(8), TtlMs);

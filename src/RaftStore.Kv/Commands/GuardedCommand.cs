@@ -43,7 +43,22 @@ public readonly ref struct GuardedCommand : ICommand<GuardedCommand>
     /// <param name="account">The caller's account; 0 for none.</param>
     public static ReadOnlyMemory<byte> Encode(long account, ReadOnlyMemory<byte> command, WriteGuard? guard = null)
     {
-        int flags = (account != 0 ? AccountFlag : 0) | (guard?.OnceKey is not null ? OnceFlag : 0) | (guard?.Lock is not null ? FenceFlag : 0);
+        int flags = 0;
+        if (account != 0)
+        {
+            flags |= AccountFlag;
+        }
+
+        if (guard?.OnceKey is not null)
+        {
+            flags |= OnceFlag;
+        }
+
+        if (guard?.Lock is not null)
+        {
+            flags |= FenceFlag;
+        }
+
         if (flags == 0)
         {
             return command;

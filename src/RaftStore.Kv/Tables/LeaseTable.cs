@@ -386,7 +386,21 @@ public sealed class LeasesView : TableView
         return KvLease.IsTtl(number) && renewedMs >= 0 && kind is >= 0 and <= 2 && settledUpTo >= 0 && owner >= 0;
     }
 
-    private static uint FlagsOf(KvLease lease) => lease.Kind | (lease.IsRenewedInMemory ? InMemoryFlag : 0) | (lease.LockOwner is null ? 0 : LockOwnerFlag);
+    private static uint FlagsOf(KvLease lease)
+    {
+        uint flags = lease.Kind;
+        if (lease.IsRenewedInMemory)
+        {
+            flags |= InMemoryFlag;
+        }
+
+        if (lease.LockOwner is not null)
+        {
+            flags |= LockOwnerFlag;
+        }
+
+        return flags;
+    }
 
     private static void Write(Span<byte> record, long id, long number, long renewedMs, long kind, long settledUpTo, long owner)
     {
