@@ -33,8 +33,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     public const int RetryMs = 100;
 
     /// <summary>To batch changes, the hub pauses after notifying watches. The pause is one millisecond for every <c>WatchesPerMs</c> watches that were
-    /// notified. Notifying a watch takes about 20 µs, however many changes it receives. The pause of 200 µs per watch keeps the cost of notifications to about
-    /// 10% of one core at most.</summary>
+    /// notified. Notifying a watch takes about 20 µs, however many changes it receives. The pause of 200 µs per watch keeps the cost of notifications to
+    /// about 10% of one core at most.</summary>
     private const int WatchesPerMs = 5;
 
     /// <summary>The longest time for which the hub batches changes, in milliseconds.</summary>
