@@ -7,15 +7,15 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Puts the caller's key into the queue of a lock; see <see cref="LockClaim"/>. If the caller is in the queue already, its key is written again and
-/// keeps its place.</summary>
+/// <summary>Puts the caller's key into the queue of a lock; see <see cref="LockClaim"/>. If the caller is in the queue already, it keeps its place, and its key
+/// is written only if the value changes.</summary>
 /// <param name="Name">The lock's name.</param>
 /// <param name="Owner">The owner of a new lease; see <see cref="KvLease.LockOwner"/>. If a claim has this non-empty owner, its lease is used instead.</param>
 /// <param name="TtlMs">The time to live of the claim's lease, in milliseconds. With a <see cref="Lease"/>, 0 leaves that lease as it is.</param>
 /// <param name="Waits">True to join the queue if somebody else holds the lock.</param>
 /// <remarks>A transaction could not do this in one entry, because the key contains the id of a lease that does not exist yet.
 /// <para><see cref="KvResult.Previous"/> is the claim's key without its value. <see cref="KvResult.Version"/> is reused for the fencing token, and is 0 while
-/// the claim waits.</para>
+/// the claim waits. See also <see cref="RequestOf"/>.</para>
 /// <code>
 ///  0  kind 12, format 1, flags (bit 0: waits, 1: must exist, 2: has a value), 0
 ///  4  u32  bytes of the name
@@ -50,6 +50,10 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
 
     /// <inheritdoc/>
     public int ValueBytes => Value?.Length ?? 0;
+
+    /// <summary>Tells the requests apart that share a claim: 0 for the one that created it, and otherwise the request's log index, which its result carries
+    /// as the version of an extra part.</summary>
+    public static long RequestOf(in KvResult result) => result.Parts.Count == 0 ? 0 : result.Parts[0].Version;
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode()
@@ -143,7 +147,7 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
             return JoinWithNewLease(entry);
         }
 
-        KvResult result = PutKey(entry, lease, isQueued);
+        KvResult result = Join(entry, lease, isQueued);
         if (result.Status == KvStatus.Done && TtlMs > 0)
         {
             state.Leases.Renew(state.Leases.Find(lease)!, state.ClusterTimeMs, TtlMs);
@@ -172,7 +176,7 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
         }
 
         long lease = GrantLeaseCommand.Grant(state, id: 0, TtlMs, isSingleKey: false, lockOwner: Owner).Id;
-        KvResult result = PutKey(entry, lease, isQueued: false);
+        KvResult result = Join(entry, lease, isQueued: false);
         if (result.Status != KvStatus.Done)
         {
             // A refused command must leave nothing behind.
@@ -182,28 +186,36 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
         return result;
     }
 
-    private KvResult PutKey(ApplyContext entry, long lease, bool isQueued)
+    private KvResult Join(ApplyContext entry, long lease, bool isQueued)
     {
         KvState state = entry.State;
         byte[] key = LockClaim.KeyOf(Name, lease);
+        KeyVersion? existing = isQueued ? state.Versions.Find(key).Live : null;
+        if (existing is null || (Value is not null && !existing.Value.Value.SequenceEqual(Value)))
+        {
+            // An ordinary key with the same name must not become the claim. Its old create revision would put it ahead of the holder.
+            KvCondition condition = isQueued ? KvCondition.None : new KvCondition(KvConditionKind.NotExists, 0);
+            KvResult put = new PutCommand(key, Value ?? Encoding.UTF8.GetBytes(Owner), condition, lease: LeaseBinding.Of(lease)).Execute(entry);
+            if (put.Status != KvStatus.Done)
+            {
+                return put;
+            }
+        }
 
-        // An ordinary key with the same name must not become the claim. Its old create revision would put it ahead of the holder.
-        KvCondition condition = isQueued ? KvCondition.None : new KvCondition(KvConditionKind.NotExists, 0);
-        byte[] value = Value ?? Encoding.UTF8.GetBytes(isQueued ? "" : Owner);
-        PutCommand put = new(key, value, condition, lease: LeaseBinding.Of(lease)) { KeepsValue = isQueued && Value is null };
-        KvResult result = put.Execute(entry);
-        if (result.Status != KvStatus.Done)
+        KeyVersion claim = state.Versions.Find(key).Live!.Value;
+        bool isHolder = state.Locks.Holder(Name)!.Lease == lease;
+        KvResult result = entry.Unchanged(KvStatus.Done) with
+        {
+            Version = isHolder ? claim.Stamp.CreateRevision : 0,
+            Previous = claim.AsSpan().WithoutValue().ToItem(),
+            Lease = new LeaseGrant(lease, TtlMs > 0 ? TtlMs : state.Leases.Find(lease)!.TtlMs),
+        };
+        if (!isQueued)
         {
             return result;
         }
 
-        KeyVersion written = state.Versions.Find(key).Live!.Value;
-        bool isHolder = state.Locks.Holder(Name)!.Lease == lease;
-        return result with
-        {
-            Version = isHolder ? written.Stamp.CreateRevision : 0,
-            Previous = written.AsSpan().WithoutValue().ToItem(),
-            Lease = new LeaseGrant(lease, TtlMs > 0 ? TtlMs : state.Leases.Find(lease)!.TtlMs),
-        };
+        state.SharedClaims.Set(claim.Stamp.CreateRevision, lease, state.AppliedIndex);
+        return result with { Parts = [entry.Unchanged(KvStatus.Done) with { Version = state.AppliedIndex }] };
     }
 }

@@ -17,6 +17,7 @@ internal static class CommandRegistry
         new CommandKind<RevokeLeaseCommand>(),
         new CommandKind<ExpireLeasesCommand>(),
         new CommandKind<AcquireLockCommand>(),
+        new CommandKind<LeaveLockCommand>(),
         new CommandKind<ReleaseLockCommand>(),
         new CommandKind<GuardedCommand>(),
         new CommandKind<ChangeAuthCommand>(),

@@ -71,6 +71,7 @@ internal sealed class KvState
         _settings = Tables.Get<SettingsTable>();
         _rules = Tables.Get<RulesVersionTable>();
         Leases = Tables.Get<LeaseTable>();
+        SharedClaims = Tables.Get<SharedClaimTable>();
         Results = Tables.Get<IdempotencyTable>();
         Auth = Tables.Get<AuthTable>();
         Quotas = Tables.Get<QuotaTable>();
@@ -88,6 +89,8 @@ internal sealed class KvState
 
     /// <summary>The keys that are claims on locks.</summary>
     internal LockIndex Locks { get; private set; } = LockIndex.Empty;
+
+    internal SharedClaimTable SharedClaims { get; }
 
     /// <summary>The results of commands with an idempotency key.</summary>
     internal IdempotencyTable Results { get; }
@@ -271,6 +274,10 @@ internal sealed class KvState
         if (LockClaim.IsClaim(key, before.Lease))
         {
             Locks = Locks.Remove(new LockClaim(key.ToArray(), before.Lease, before.CreateRevision, before.ModRevision));
+            if (after.Lease != before.Lease)
+            {
+                SharedClaims.Remove(before.CreateRevision, before.Lease);
+            }
         }
 
         if (LockClaim.IsClaim(key, after.Lease))

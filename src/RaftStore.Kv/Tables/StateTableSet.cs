@@ -24,6 +24,7 @@ internal sealed class StateTableSet
             new QuotaTable(),
             new ClockTable(),
             new FormerAccountTable(),
+            new SharedClaimTable(),
             .. others,
         ];
         _views = new TableViews(FreezeEach());

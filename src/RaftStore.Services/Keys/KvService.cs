@@ -318,8 +318,10 @@ internal sealed class KvService(
 
                 if (!MayPropose(call.Caller, command))
                 {
-                    KvResult forbidden = new(KvStatus.Forbidden, View?.Revision ?? 0, 0, 0, null);
-                    return OutcomeOf(call, new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, forbidden));
+                    // The account may have been deleted since the request began. The client must then log in again.
+                    bool hasAccount = permissions.Rules!.PermissionsOf(call.Caller.Account).IsAuthenticated;
+                    KvResult denied = new(hasAccount ? KvStatus.Forbidden : KvStatus.Unauthenticated, View?.Revision ?? 0, 0, 0, null);
+                    return OutcomeOf(call, new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, denied));
                 }
             }
 

@@ -8,7 +8,7 @@ namespace RaftStore.Services.Locks;
 
 /// <summary>Takes locks and wins elections for the callers of both APIs (ADR 48). Thread-safe.</summary>
 /// <remarks>A retry shares its claim with the request that it repeats, which may still run on another node. One rule keeps the two from harming each other:
-/// every request writes the claim's key, and a request that gives up deletes the key only if nobody has written it since.</remarks>
+/// a request that gives up deletes the claim only if no later request has asked for it.</remarks>
 internal sealed class LockService(ReplicaHost host, KvService store, LeaseService leases, Authorizer permissions, ServerSettings settings)
 {
     /// <summary>The pause before a failed step is repeated, in milliseconds.</summary>
@@ -37,7 +37,8 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
 
         KvItem key = joined.Result.Previous!.Value;
         LockClaim claim = new(key.Key, key.Lease, key.CreateRevision, key.ModRevision);
-        return new LockOutcome(claim, IsHolder: joined.Result.Version > 0) { IsRepeated = key.Version > 1 };
+        LockTicket ticket = new(claim, AcquireLockCommand.RequestOf(joined.Result), joined.Result.Revision);
+        return new LockOutcome(ticket, IsHolder: joined.Result.Version > 0);
     }
 
     /// <summary>Waits until the claim of an earlier <see cref="JoinAsync"/> holds its lock. If it does not by then, the claim keeps its place.</summary>
@@ -68,8 +69,8 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             return LockOutcome.Refused(Lost);
         }
 
-        // Whoever has written the key since its creation may still delete it.
-        return await WaitAsync(call, claim with { ModRevision = claim.Token }, ttlMs: 0, endMs, caller);
+        // The caller is taken for the claim's creator, so any later request may still delete the claim.
+        return await WaitAsync(call, new LockTicket(claim, Request: 0, claim.Token), ttlMs: 0, endMs, caller);
     }
 
     /// <summary>Joins a lock's queue, and waits for the lock. A request that does not get it leaves the queue.</summary>
@@ -85,10 +86,10 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
 
         // The idempotency key and the fence apply only to the write that joined the queue.
         call = call with { Guard = null };
-        if (isIdempotent && outcome.Claim is not null)
+        if (isIdempotent && outcome.Ticket is not null)
         {
-            // The result may be the remembered one of an earlier request, so this request must write the key itself.
-            LockOutcome repeated = await RepeatAsync(call, outcome.Claim, request.TtlMs);
+            // The result may be the remembered one of an earlier request, so this request must ask for the claim itself.
+            LockOutcome repeated = await RepeatAsync(call, outcome.Ticket.Claim, request.TtlMs);
             if (outcome.IsHolder && repeated.Problem == Lost)
             {
                 // A retry gets the first result, even if the lock has been released since.
@@ -98,12 +99,12 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             outcome = repeated;
         }
 
-        while (outcome.Claim is { } claim)
+        while (outcome.Ticket is { } ticket)
         {
             outcome = await WaitOrLeaveAsync(call, request, outcome, endMs, caller);
 
             // The request joins the queue again if the lease that it renews has expired during an outage, or if another request has deleted its key.
-            if (outcome.Problem != Lost || isIdempotent || (request.Lease != 0 && !WasShared(claim)))
+            if (outcome.Problem != Lost || isIdempotent || (request.Lease != 0 && !ticket.IsSuperseded))
             {
                 break;
             }
@@ -150,14 +151,14 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
     private async Task<LockOutcome> WaitOrLeaveAsync(
         ServiceCallContext call, AcquireLockCommand request, LockOutcome joined, long endMs, CancellationToken caller)
     {
-        LockClaim claim = joined.Claim!;
-        if (joined.IsHolder && (joined.IsRepeated || !caller.IsCancellationRequested))
+        LockTicket ticket = joined.Ticket!;
+        if (joined.IsHolder && (ticket.Request != 0 || !caller.IsCancellationRequested))
         {
             // A repeated request never releases the lock, because the earlier one may have returned it.
             return joined;
         }
 
-        LockOutcome waited = await WaitAsync(call, claim, request.TtlMs, endMs, caller);
+        LockOutcome waited = await WaitAsync(call, ticket, request.TtlMs, endMs, caller);
         if (waited.IsHolder || waited.Problem == Lost)
         {
             return waited;
@@ -165,9 +166,9 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
 
         ServiceCallContext cleanup = call with { Audit = null };
         bool revokes = request.Lease == 0;
-        if (!await TryLeaveAsync(cleanup, claim, revokes))
+        if (!await TryLeaveAsync(cleanup, ticket, revokes))
         {
-            _ = KeepLeavingAsync(cleanup, claim, revokes);
+            _ = KeepLeavingAsync(cleanup, ticket, revokes);
             return LockOutcome.Refused(waited.Problem ?? new Problem(ProblemType.Timeout,
                 "The wait is over, but the cluster did not confirm that you have left the queue. You may still get the lock until your ttl expires."));
         }
@@ -176,22 +177,21 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
     }
 
     /// <summary>Waits until a claim holds its lock.</summary>
-    /// <param name="claim">The claim as this request wrote it.</param>
     /// <param name="ttlMs">The TTL of a lease that this request must renew meanwhile; 0 if the client renews it.</param>
     /// <returns>After a timeout or a cancellation, the claim that still waits.</returns>
-    private async Task<LockOutcome> WaitAsync(ServiceCallContext call, LockClaim claim, long ttlMs, long endMs, CancellationToken caller)
+    private async Task<LockOutcome> WaitAsync(ServiceCallContext call, LockTicket ticket, long ttlMs, long endMs, CancellationToken caller)
     {
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, host.Stopping);
         while (!end.IsCancellationRequested)
         {
             long leftMs = endMs - host.Clock.NowMs;
-            bool isWoken = await _waiters.WaitAsync(claim, ttlMs > 0 ? Math.Min(leftMs, ttlMs / 3) : leftMs, end.Token);
+            bool isWoken = await _waiters.WaitAsync(ticket, ttlMs > 0 ? Math.Min(leftMs, ttlMs / 3) : leftMs, end.Token);
             if (end.IsCancellationRequested || (!isWoken && host.Clock.NowMs >= endMs))
             {
                 break;
             }
 
-            LockOutcome turn = await CheckTurnAsync(call, claim, ttlMs);
+            LockOutcome turn = await CheckTurnAsync(call, ticket, ttlMs);
             if (turn.IsHolder && !caller.IsCancellationRequested)
             {
                 return turn;
@@ -210,13 +210,14 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             }
         }
 
-        return host.Stopping.IsCancellationRequested ? LockOutcome.Refused(OutcomeMapper.ShuttingDown()) : new LockOutcome(claim, IsHolder: false);
+        return host.Stopping.IsCancellationRequested ? LockOutcome.Refused(OutcomeMapper.ShuttingDown()) : new LockOutcome(ticket, IsHolder: false);
     }
 
     /// <summary>Finds out whether a claim holds its lock. This node may be behind, so it catches up first, with a renewal or a read. The renewal also gives
     /// a new holder its whole TTL.</summary>
-    private async Task<LockOutcome> CheckTurnAsync(ServiceCallContext call, LockClaim claim, long ttlMs)
+    private async Task<LockOutcome> CheckTurnAsync(ServiceCallContext call, LockTicket ticket, long ttlMs)
     {
+        LockClaim claim = ticket.Claim;
         if (await CatchUpAsync(call, claim, renews: ttlMs > 0) is { } unsure)
         {
             return LockOutcome.Refused(unsure.Type == ProblemType.LeaseNotFound ? Lost : unsure);
@@ -238,13 +239,13 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         }
 
         bool isHolder = view.Locks.Holder(claim.Name.Span) == current;
-        if (isHolder && current.ModRevision != claim.ModRevision)
+        if (isHolder && view.Table<SharedClaimsView>().LastRequestOf(claim) != ticket.Request)
         {
-            // Another request wrote the key last, and would delete it if it gave up now.
+            // A later request would delete the claim if it gave up now.
             return await RepeatAsync(call, claim, ttlMs);
         }
 
-        return new LockOutcome(claim, isHolder);
+        return new LockOutcome(ticket, isHolder);
     }
 
     private async Task<Problem?> CatchUpAsync(ServiceCallContext call, LockClaim claim, bool renews)
@@ -260,18 +261,18 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         return read.Problem;
     }
 
-    /// <summary>Writes the key of an existing claim again, so that no earlier request can delete it.</summary>
+    /// <summary>Asks for an existing claim again, so that no earlier request can delete it.</summary>
     private ValueTask<LockOutcome> RepeatAsync(ServiceCallContext call, LockClaim claim, long ttlMs) =>
         JoinAsync(call, new AcquireLockCommand(claim.Name.ToArray(), Owner: "", ttlMs, Waits: true) { Lease = claim.Lease, MustExist = true });
 
-    /// <summary>Deletes a claim's key, unless another request has written it since.</summary>
+    /// <summary>Deletes a claim's key, unless a later request shares it.</summary>
     /// <param name="revokes">True to revoke the claim's lease too.</param>
     /// <returns>False if the cluster did not respond.</returns>
-    private async Task<bool> TryLeaveAsync(ServiceCallContext call, LockClaim claim, bool revokes)
+    private async Task<bool> TryLeaveAsync(ServiceCallContext call, LockTicket ticket, bool revokes)
     {
         // The key must go even if the caller has lost its permission. The lease may have other keys, so its revocation needs the caller's permission.
-        KvCondition isUnchanged = new(KvConditionKind.ModRevisionIs, claim.ModRevision);
-        ChangeOutcome left = await store.WriteAsync(call with { Caller = Caller.Cluster }, new DeleteCommand(claim.Key.Span, isUnchanged));
+        LeaveLockCommand leave = new(ticket.Claim.Key, ticket.Claim.Token, ticket.Request);
+        ChangeOutcome left = await store.WriteAsync(call with { Caller = Caller.Cluster }, leave);
         if (left.Problem is not null)
         {
             return left.Problem.Type == ProblemType.ConditionFailed;
@@ -279,19 +280,19 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
 
         if (revokes)
         {
-            await store.WriteAsync(call, new RevokeLeaseCommand(claim.Lease));
+            await store.WriteAsync(call, new RevokeLeaseCommand(ticket.Claim.Lease));
         }
 
         return true;
     }
 
-    private async Task KeepLeavingAsync(ServiceCallContext call, LockClaim claim, bool revokes)
+    private async Task KeepLeavingAsync(ServiceCallContext call, LockTicket ticket, bool revokes)
     {
         long endMs = host.Clock.NowMs + MaxLeavingMs;
         while (host.Clock.NowMs < endMs && !host.Stopping.IsCancellationRequested)
         {
             await host.DelayAsync(RetryMs, host.Stopping).SuppressThrowing();
-            if (await TryLeaveAsync(call, claim, revokes))
+            if (await TryLeaveAsync(call, ticket, revokes))
             {
                 return;
             }
@@ -299,14 +300,6 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
     }
 
     private LockClaim? FindClaim(byte[] name, long lease) => View?.Locks.Queue(name).FirstOrDefault(claim => claim.Lease == lease);
-
-    /// <summary>True if another request had written a claim's key before it was deleted. Most likely, that request has given up.</summary>
-    private bool WasShared(LockClaim claim)
-    {
-        using KvReader? reader = host.StartedReplica.OpenReader();
-        long deletedRevision = reader?.DeletedRevision(claim.Key.Span, reader.View.Revision) ?? 0;
-        return deletedRevision > 0 && reader!.TryGet(claim.Key.Span, deletedRevision - 1, out KvItem last) && last.ModRevision != claim.ModRevision;
-    }
 
     /// <summary>Checks that a caller may hold a lock, according to this node's newest auth rules. They may have changed during the wait.</summary>
     private Problem? Authorize(in ServiceCallContext call, ReadOnlySpan<byte> name)

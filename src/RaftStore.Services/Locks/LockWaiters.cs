@@ -8,14 +8,15 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
     private readonly Lock _gate = new();
     private readonly HashSet<Waiter> _waiting = [];
     private LockIndex? _seen;
+    private SharedClaimsView? _seenShared;
     private bool _isFollowing;
 
     /// <summary>Waits until a claim holds its lock or is gone, or until this node has fallen behind.</summary>
     /// <param name="waitMs">The longest wait, in milliseconds on the node's clock. A timer has a limit, so a wait of more than 24 days ends early.</param>
     /// <returns>False if the wait has timed out or was cancelled.</returns>
-    public async Task<bool> WaitAsync(LockClaim claim, long waitMs, CancellationToken cancellationToken)
+    public async Task<bool> WaitAsync(LockTicket ticket, long waitMs, CancellationToken cancellationToken)
     {
-        Waiter waiter = new(claim);
+        Waiter waiter = new(ticket);
         lock (_gate)
         {
             if (host.StartedReplica.View is { } view && waiter.TryWake(view))
@@ -57,9 +58,10 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
     {
         lock (_gate)
         {
-            if (host.StartedReplica.View is { } view && view.Locks != _seen)
+            if (host.StartedReplica.View is { } view && (view.Locks != _seen || view.Table<SharedClaimsView>() != _seenShared))
             {
                 _seen = view.Locks;
+                _seenShared = view.Table<SharedClaimsView>();
                 _waiting.RemoveWhere(waiter => waiter.TryWake(view));
             }
 
@@ -81,12 +83,18 @@ internal sealed class LockWaiters(ReplicaHost host, int maxStalenessMs)
         }
     }
 
-    private sealed class Waiter(LockClaim claim) : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
+    private sealed class Waiter(LockTicket ticket) : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public static void GiveUp(object? waiter) => ((Waiter)waiter!).TrySetResult(false);
 
         public bool TryWake(KvView view)
         {
+            LockClaim claim = ticket.Claim;
+            if (view.Table<SharedClaimsView>().LastRequestOf(claim) > ticket.Request)
+            {
+                ticket.IsSuperseded = true;
+            }
+
             LockClaim? current = view.Locks.Find(claim);
             bool isDecided = current is null ? view.Revision >= claim.Token : current == view.Locks.Holder(claim.Name.Span);
             return isDecided && TrySetResult(true);

@@ -166,10 +166,9 @@ internal sealed class Session(EtcdTransport store) : IDisposable
     {
         JsonNode request = JsonNode.Parse(step.Request)!;
         (string name, string key) = ((string)request["name"]!, $"{request["name"]}/{request["lease"]}");
-        JsonNode? own = await FindAsync(key);
-        if (own is not null)
+        if (await FindAsync(key) is { } own && Text((await OldestAsync(name))!["key"]) != key)
         {
-            // RaftStore writes the key of a repeated call again, which is one of the listed differences.
+            // A second waiter with the same key leaves no trace of having arrived.
             return;
         }
 

@@ -83,7 +83,7 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<On
         LockResponse second = await _etcd.CallAsync(EtcdMethods.Lock, request);
 
         Assert.Equal(Text(first.Key), Text(second.Key));
-        Assert.Equal(first.Header!.Revision, Assert.Single((await _etcd.ListAsync(Text(first.Key))).Kvs!).CreateRevision);
+        Assert.Equal(1, Assert.Single((await _etcd.ListAsync(Text(first.Key))).Kvs!).Version);
     }
 
     [Fact]

@@ -80,7 +80,7 @@ internal sealed class LeaseClients(ClientContext context, ServiceClient client)
             (LockClaim? claim, Problem? problem) = await client.CallAsync<LockClaim?>(async (host, call) =>
             {
                 LockOutcome outcome = await host.Locks.AcquireAsync(call, request, waitMs: 8_000, CancellationToken.None);
-                return (outcome.Claim, outcome.Problem);
+                return (outcome.Ticket?.Claim, outcome.Problem);
             });
             if (context.Expect("taking a free lock", problem, Math.Max(sentMs, _freedMs)))
             {

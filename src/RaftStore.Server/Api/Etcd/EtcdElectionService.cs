@@ -2,6 +2,7 @@ using Grpc.Core;
 using RaftStore.Etcd;
 using RaftStore.Kv;
 using RaftStore.Node.Watches;
+using RaftStore.Services.Locks;
 using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;
@@ -12,10 +13,11 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
     /// <summary>Waits until the caller is elected.</summary>
     public async Task<CampaignResponse> CampaignAsync(EtcdCall call, CampaignRequest request)
     {
-        LockClaim claim = await locks.AcquireAsync(call, request.Name, request.Lease, request.Value.ToArray());
+        LockTicket ticket = await locks.AcquireAsync(call, request.Name, request.Lease, request.Value.ToArray());
+        LockClaim claim = ticket.Claim;
         return new CampaignResponse
         {
-            Header = node.HeaderAt(claim.ModRevision),
+            Header = node.HeaderAt(ticket.Revision),
             Leader = new LeaderKey { Name = request.Name, Key = claim.Key, Rev = claim.Token, Lease = claim.Lease },
         };
     }

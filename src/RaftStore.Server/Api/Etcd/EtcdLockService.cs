@@ -17,8 +17,8 @@ internal sealed class EtcdLockService(NodeService node, KvService store, LockSer
     /// <summary>Waits for a lock.</summary>
     public async Task<LockResponse> LockAsync(EtcdCall call, LockRequest request)
     {
-        LockClaim claim = await AcquireAsync(call, request.Name, request.Lease, value: null);
-        return new LockResponse { Header = node.Header(), Key = claim.Key };
+        LockTicket ticket = await AcquireAsync(call, request.Name, request.Lease, value: null);
+        return new LockResponse { Header = node.Header(), Key = ticket.Claim.Key };
     }
 
     /// <summary>Releases a lock.</summary>
@@ -32,7 +32,7 @@ internal sealed class EtcdLockService(NodeService node, KvService store, LockSer
     /// <param name="lease">The caller's lease; 0 for a new one.</param>
     /// <param name="value">The value of the caller's key; null to keep the value of an existing key.</param>
     /// <exception cref="RpcException">The request was refused, or the lease has ended.</exception>
-    public async Task<LockClaim> AcquireAsync(EtcdCall call, ReadOnlyMemory<byte> name, long lease, byte[]? value)
+    public async Task<LockTicket> AcquireAsync(EtcdCall call, ReadOnlyMemory<byte> name, long lease, byte[]? value)
     {
         if (lease == 0)
         {
@@ -49,7 +49,7 @@ internal sealed class EtcdLockService(NodeService node, KvService store, LockSer
         LockOutcome outcome = await locks.AcquireAsync(call.Service, request, waitMs: KvLease.MaxTtlMs, call.Cancelled);
         if (outcome.Problem is not { } problem)
         {
-            return outcome.Claim!;
+            return outcome.Ticket!;
         }
 
         if (node.Stopping.IsCancellationRequested)

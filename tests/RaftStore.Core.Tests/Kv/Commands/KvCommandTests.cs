@@ -15,6 +15,7 @@ public sealed class KvCommandTests
         new ExpireLeasesCommand(1).Encode().ToArray(),
         new AcquireLockCommand(Bytes.Of("job"), "me", 1000, Waits: true).Encode().ToArray(),
         new AcquireLockCommand(Bytes.Of("job"), "", 0, Waits: false) { Lease = 5, Value = [9], MustExist = true }.Encode().ToArray(),
+        new LeaveLockCommand(Bytes.Of("job/5"), 7, 9).Encode().ToArray(),
         new ReleaseLockCommand(Bytes.Of("job"), 7).Encode().ToArray(),
         new ExpireLeasesCommand(1, Work: 16).Encode().ToArray(),
         new ExpireLeasesCommand(1, CutoffMs: 2).Encode().ToArray(),
@@ -231,6 +232,7 @@ public sealed class KvCommandTests
             9 => Read<RenewLeasesCommand>(sample).Encode().ToArray(),
             10 => Read<RevokeLeaseCommand>(sample).Encode().ToArray(),
             12 => Read<AcquireLockCommand>(sample).Encode().ToArray(),
+            13 => Read<LeaveLockCommand>(sample).Encode().ToArray(),
             14 => Read<ReleaseLockCommand>(sample).Encode().ToArray(),
             15 => GuardedCommand.Encode(Read<GuardedCommand>(sample).Account, Read<GuardedCommand>(sample).Inner.ToArray(), Read<GuardedCommand>(sample).Guard)
                 .ToArray(),

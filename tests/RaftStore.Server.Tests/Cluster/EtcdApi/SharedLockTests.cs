@@ -128,7 +128,7 @@ public sealed class SharedLockTests
         Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => failing)).StatusCode);
         Task again = isRetried ? LockAsync(etcd, 2) : Task.CompletedTask;
         Task<LockResponse> third = LockAsync(etcd, 3);
-        await QueueIsAsync("job/1:1", isRetried ? "job/2:2" : "job/2:1", "job/3:1");
+        await QueueIsAsync("job/1:1", "job/2:1", "job/3:1");
         await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
         await again;
 
@@ -138,7 +138,7 @@ public sealed class SharedLockTests
         // Nothing shows that a failed call has given up without a change. It tries four times a second.
         await (isRetried ? cluster.DelayAsync(TimeSpan.FromSeconds(2)) : third);
 
-        Assert.Equal(isRetried ? ["job/2:2", "job/3:1"] : (string[])["job/3:1"], await QueueAsync());
+        Assert.Equal(isRetried ? ["job/2:1", "job/3:1"] : (string[])["job/3:1"], await QueueAsync());
         Assert.Equal(!isRetried, third.IsCompleted);
 
         async Task<string[]> QueueAsync()
@@ -150,7 +150,7 @@ public sealed class SharedLockTests
         Task QueueIsAsync(params string[] keys) => cluster.UntilAsync(async () => (await QueueAsync()).SequenceEqual(keys));
     });
 
-    // The later request is the one that may delete the key, so the earlier one must write the key again before it returns the lock.
+    // The later request is the one that may delete the key, so the earlier one must ask for it again before it returns the lock.
     [Fact]
     public void Lock_LaterCallWithTheSameLeaseLeavesLate_DoesNotReleaseIt() => SimulatedCluster.Run(nodes: 3, async cluster =>
     {
@@ -171,6 +171,34 @@ public sealed class SharedLockTests
         await cluster.DelayAsync(5 * Settling);
 
         Assert.Equal(lease, cluster.Leader!.Replica!.View!.Locks.Holder(Bytes(Name).Span)?.Lease);
+    });
+
+    // Defect: any write to a waiter's key was taken for a retry. So the key stayed when the call ended, and came back when it was deleted.
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Lock_KeyOfAWaiterWasWritten_EndsWithTheCallOrItsDeletion(bool isCancelled) => SimulatedCluster.Run(nodes: 1, async cluster =>
+    {
+        GrpcCaller etcd = cluster.Grpc();
+        await LockAsync(etcd, await GrantAsync(etcd));
+        long lease = await GrantAsync(etcd);
+        byte[] key = LockClaim.KeyOf(Bytes(Name).Span, lease);
+        using GrpcStream<LockRequest, LockResponse> call = etcd.Open(EtcdMethods.Lock, new LockRequest { Name = Bytes(Name), Lease = lease });
+        call.Complete();
+        await QueuedAsync(cluster, 2);
+        await etcd.CallAsync(EtcdMethods.Put, new PutRequest { Key = key, Value = Bytes("new"), Lease = lease });
+
+        if (isCancelled)
+        {
+            call.Dispose();
+        }
+        else
+        {
+            await etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = key });
+            Assert.Equal("mutex: session is expired", (await Assert.ThrowsAsync<RpcException>(call.ReadAsync)).Status.Detail);
+        }
+
+        await QueuedAsync(cluster, 1);
     });
 
     [Fact]

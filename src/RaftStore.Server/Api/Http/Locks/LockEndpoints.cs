@@ -98,7 +98,7 @@ internal sealed class LockEndpoints(LockService locks, KvService store, BodyRead
 
     private Problem? Respond(HttpResponse response, LockOutcome outcome)
     {
-        if (outcome.Claim is not { } claim)
+        if (outcome.Ticket?.Claim is not { } claim)
         {
             return outcome.Problem;
         }
