@@ -22,6 +22,10 @@
 #   --read-replicas  instead measures the leader's CPU per put, with and without
 #                    watchers on three read replicas, in about two minutes. Uses
 #                    --watchers (10000), --rates (500), --rounds and --seconds
+#   --cells N        instead prints what a node and a mirror need, in N clusters
+#                    of three native nodes (2 to 99), idle and lightly loaded.
+#                    Takes a minute, and ten ports for each cluster. KVCTL=PATH
+#                    names another kvctl than that of scripts/native.sh
 #   --out DIR        where the results go (bench/results)
 #   --keys N         keys in the filled store (1000000)
 #   --clients LIST   clients of the closed loop (1,64,256)
@@ -45,7 +49,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 out=$REPO/bench/results keys=1000000 clients=1,64,256 rates=500,1000,2000,4000,8000,16000 watchers=1,10,100,1000 seconds=1.5
-only='' rounds='' agents='' watches=30000 objects=100000 quiet=10
+only='' cells='' rounds='' agents='' watches=30000 objects=100000 quiet=10
 [[ " $* " != *" --read-replicas "* ]] || watchers=10000 ETCD=none
 # A trial must not overwrite the published results.
 [[ " $* " != *" --quick "* ]] || out=$BUILD_DIR/bench-quick keys=5000 clients=1,64 rates=500,2000 watchers=1,10 rounds=1 seconds=0.2 \
@@ -61,6 +65,7 @@ while (($# > 0)); do
     --out) pattern='.+' wanted="a directory" ;;
     --only) pattern="($PARTS)(,($PARTS))*" wanted="some of ${PARTS//|/,}" ;;
     --keys | --watches | --objects) pattern='[1-9][0-9]{3,8}' wanted="a number from 1000" ;;
+    --cells) pattern='[2-9]|[1-9][0-9]' wanted="a number from 2 to 99" ;;
     --rounds) pattern=$NUMBER wanted="a number from 1" ;;
     --clients | --rates | --watchers | --agents) pattern="$NUMBER(,$NUMBER)*" wanted="numbers such as 1,10,100" ;;
     --seconds | --quiet) pattern="$NUMBER(\.[0-9]+)?|0\.[1-9][0-9]*" wanted="a number from 0.1" ;;
@@ -76,6 +81,77 @@ base_port=${BASE_PORT:-9700}
 [[ $base_port =~ ^$NUMBER$ && $base_port -le 65512 ]] || die "$USAGE" "BASE_PORT=$base_port is not a number from 1 to 65512."
 server=${RAFTSTORE:-}
 [[ -z $server || (-f $server && -x $server) ]] || die "$USAGE" "RAFTSTORE=$server is not a program."
+
+readonly CELL_SECONDS=12
+
+url() { echo "http://127.0.0.1:$((base_port + 10 * $1 + ${2:-1}))"; }
+
+# The CPU time of processes, in clock ticks.
+ticks() { for pid; do cat "/proc/$pid/stat"; done | awk '{ sum += $14 + $15 } END { print sum }'; }
+
+# The revision of the first cluster.
+revision() { curl -fsS "$(url 0)/v1/status" | grep -o '"revision": *[0-9]*' | sed -n '1s/[^0-9]//gp'; }
+
+# row LABEL DISK_MIB PID...: prints the averages of the processes over one period.
+row() {
+  local label=$1 disk=$2 before used puts pid
+  shift 2
+  puts=$(revision) before=$(ticks "$@")
+  sleep $CELL_SECONDS
+  used=$(($(ticks "$@") - before))
+  label+=" | $((($(revision) - puts) / CELL_SECONDS))"
+  for pid; do
+    cat "/proc/$pid/status"
+    echo "Files: $(find "/proc/$pid/fd" -mindepth 1 | wc -l)"
+  done | awk -v label="$label" -v n=$# -v disk="$disk" -v cpu=$((used * 1000000 / $(getconf CLK_TCK) / CELL_SECONDS)) '{ sum[$1] += $2 } END {
+    printf "| %s | %.0f MiB | %.0f MiB | %.1f | %.0f | %.0f | %d MiB |\n", label, sum["VmRSS:"] / n / 1024, sum["RssAnon:"] / n / 1024, cpu / n / 1000,
+      sum["Threads:"] / n, sum["Files:"] / n, disk }'
+}
+
+disk() { echo $(($(du -sm "$data" | cut -f1) / ${#nodes[@]})); }
+
+measure_cells() {
+  native=$(native_dir "$(host_arch)")
+  server=${server:-$native/raftstore} kvctl=${KVCTL:-$native/kvctl}
+  [[ -x $server && -x $kvctl ]] || die 1 "Run scripts/native.sh first, or set RAFTSTORE and KVCTL."
+  mkdir -p "$BUILD_DIR"
+  data=$(mktemp -d "$BUILD_DIR/cells-XXXXXX") nodes=() others=()
+  trap 'kill "${others[@]}" "${nodes[@]}" 2>/dev/null || true; wait; rm -rf "$data"' EXIT
+
+  for ((cell = 0; cell < cells; cell++)); do
+    port=$((base_port + 10 * cell))
+    for n in 1 2 3; do
+      "$server" --name "n$n" --data "$data/$cell-$n" --listen "$(url "$cell" "$n")" --peer-listen "127.0.0.1:$((port + 4 + n))" --max-memory 512MiB \
+        --cluster "n1=127.0.0.1:$((port + 5)),n2=127.0.0.1:$((port + 6)),n3=127.0.0.1:$((port + 7))" >>"$data/log" 2>&1 &
+      nodes+=($!)
+    done
+  done
+
+  for ((cell = 0; cell < cells; cell++)); do
+    curl -fs -o /dev/null --retry 30 --retry-delay 1 --retry-all-errors -X PUT -d 1 "$(url "$cell")/v1/kv/ready"
+  done
+
+  echo "| process | puts/s | resident memory | of that, private | millicores | threads | open files | disk |"
+  echo "| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |"
+  row "an idle node" "$(disk)" "${nodes[@]}"
+  for ((cell = 0; cell < cells; cell++)); do
+    for client in 1 2 3 4 5; do
+      curl -fsS --rate 20/s -X PUT -d "$(printf '%0100d' 0)" "$(url "$cell")/v1/kv/cell$cell/$client-[1-100000]" >/dev/null &
+      others+=($!)
+    done
+  done
+
+  row "a lightly loaded node" "$(disk)" "${nodes[@]}"
+  "$kvctl" mirror --from "$(url 0)" --endpoints "$(url 1)" --prefix cell0/ >/dev/null &
+  others+=($!)
+  sleep 3
+  row "a mirror" 0 "${others[-1]}"
+}
+
+if [[ -n $cells ]]; then
+  measure_cells
+  exit
+fi
 
 etcd=${ETCD:-$(command -v etcd || true)}
 install="Install etcd 3.5 or later (https://etcd.io/docs/latest/install/), and put it on the PATH or set ETCD=path."

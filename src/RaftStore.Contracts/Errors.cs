@@ -41,7 +41,7 @@ public static class ErrorTypes
     /// <summary>412: the fencing token in <c>RaftStore-Fence</c> does not belong to the lock's current holder.</summary>
     public const string FenceFailed = Prefix + "fence-failed";
 
-    /// <summary>413: the ranges have more keys than <c>--request-cost-limit</c> or the setting <c>rangeKeysMax</c> allows.</summary>
+    /// <summary>413: the ranges have more keys than the setting <c>requestCostMax</c> allows.</summary>
     public const string RangeTooLarge = Prefix + "range-too-large";
 
     /// <summary>421: <c>RaftStore-Cluster</c> names a cluster that this node does not belong to.</summary>

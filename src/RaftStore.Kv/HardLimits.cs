@@ -10,9 +10,6 @@ public static class HardLimits
     /// <summary>The largest value that the cluster settings can allow, in bytes.</summary>
     public const int MaxValueBytes = 16 << 20;
 
-    /// <summary>The highest limit that the cluster settings can put on the keys of one range delete or transaction.</summary>
-    public const int MaxRangeKeys = 10_000;
-
     /// <summary>The most keys that the range comparisons of one log entry may cover. A node refuses fewer than these before it
     /// proposes the entry, but it cannot count the keys of writes that are still in flight.</summary>
     public const int MaxComparedKeys = 1_000_000;

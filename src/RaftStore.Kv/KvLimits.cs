@@ -37,8 +37,9 @@ public sealed record KvLimits
     /// <summary>The largest value that a put may have, in bytes. The default is etcd's limit for a whole request.</summary>
     public int MaxValueBytes { get; init; } = 1536 << 10;
 
-    /// <summary>Maximum number of keys that one range delete or transaction may touch, or <see cref="None"/>.</summary>
-    public long MaxRangeKeys { get; init; } = None;
+    /// <summary>How many keys one transaction, range delete or revert may visit. The default lets a transaction read and delete
+    /// a million keys, or compare 300,000.</summary>
+    public int MaxRequestCost { get; init; } = 3_000_000;
 
     /// <summary>How long a revision stays readable after it is superseded, in milliseconds of cluster time, or <see cref="None"/>.</summary>
     public long HistoryAgeMs { get; init; } = None;
@@ -64,7 +65,7 @@ public sealed record KvLimits
         QuotaBytes >= 0
         && MaxKeyBytes is > 0 and <= HardLimits.MaxKeyBytes
         && MaxValueBytes is >= 0 and <= HardLimits.MaxValueBytes
-        && MaxRangeKeys is (> 0 and <= HardLimits.MaxRangeKeys) or None
+        && MaxRequestCost > 0
         && HistoryAgeMs >= 0
         && HistoryPercent is >= 0 and <= 100
         && MinHistoryRevisions >= 0

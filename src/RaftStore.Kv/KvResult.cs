@@ -11,7 +11,7 @@ public enum KvStatus : byte
     /// <summary>The condition did not hold; nothing changed. <see cref="KvResult.Previous"/> is the key's current item.</summary>
     ConditionFailed = 1,
 
-    /// <summary>The command touches more than <see cref="KvLimits.MaxRangeKeys"/> keys, or needs too much memory at once; nothing changed.</summary>
+    /// <summary>The command compares too many keys, or needs too much memory at once; nothing changed.</summary>
     RangeTooLarge = 2,
 
     /// <summary>The store's quota is reached; nothing changed.</summary>

@@ -145,6 +145,7 @@ internal sealed class RunningNode : IDisposable
         RandomNumberGenerator.Fill(seed);
         return new NodeOptions
         {
+            NodeQuotaBytes = settings.QuotaBytes,
             Raft = new RaftOptions
             {
                 Id = identity.Node,

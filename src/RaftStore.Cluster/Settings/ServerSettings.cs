@@ -151,9 +151,6 @@ internal sealed record ServerSettings(FlagSet Flags)
     public int RequestTimeoutMs { get; init; } = Flags.Duration(FlagGroup.Timeouts, "request-timeout", 5 * Second, 10, 10 * Minute,
         "How long a request may wait for the cluster before it fails with 503 or 504.");
 
-    public int MaxValueBytes { get; init; } = (int)Flags.Size(FlagGroup.Storage, "max-value-size", HardLimits.MaxValueBytes, 1, HardLimits.MaxValueBytes,
-        "The longest value that this node accepts. The cluster has its own limit, the setting valueBytesMax (kvctl settings), 1536KiB at first.");
-
     public long MaxMemoryBytes { get; init; } = Flags.Size(FlagGroup.Storage, "max-memory", MemoryBudget.DefaultBytes, 128 * MiB, TiB,
         "This node's memory for keys, history, log, requests, responses and watches. The voter with the least memory determines the cluster's quota.",
         "three quarters of the container's limit, or DOTNET_GCHeapHardLimit, or the machine's memory");
@@ -205,11 +202,6 @@ internal sealed record ServerSettings(FlagSet Flags)
 
     public bool DisablesFairQueuing { get; init; } = Flags.Switch(FlagGroup.Overload, "disable-fair-queuing",
         "Serves requests in order of arrival, even under overload. One greedy client can then slow down all others.");
-
-    /// <summary>The default lets one transaction read and delete a million keys, or compare 300,000.</summary>
-    public int MaxRequestCost { get; init; } = Flags.Number(FlagGroup.Overload, "request-cost-limit", 3 * Million, 1, 1000 * Million,
-        "How many keys one transaction or range delete may visit. A key counts once for each range that contains it, and ten times in a comparison. "
-        + "A request that costs more is refused.");
 
     public int RequestsPerSecond { get; init; } = Flags.Number(FlagGroup.Overload, "rate-limit", 0, 0, Million,
         "Requests per second of one client: a user or token, or an address without one. Further requests get 429. 0 means no limit.");

@@ -5,7 +5,7 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Deletes all keys of a range in one revision. Deletes nothing if the range has more than <see cref="KvLimits.MaxRangeKeys"/> keys.</summary>
+/// <summary>Deletes all keys of a range in one revision.</summary>
 /// <remarks>If the previous items are requested, the result has either one part per item or a <see cref="KvResult.Deferred"/>.
 /// <code>
 ///  0  kind 3, format 1, flags (bit 0: the range has an end, bit 1: the previous items are wanted in the result), 0
@@ -107,14 +107,6 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         KvState state = entry.State;
         KeyRange range = Range;
         long count = state.Versions.Count(range, ChangeId.Latest);
-
-        // Skip the range size check inside a transaction, which has already checked all its ranges. Checking the size again could fail the transaction midway,
-        // because earlier puts may have added keys to the range.
-        if (!entry.HasCheckedQuota && count > state.Limits.MaxRangeKeys)
-        {
-            return entry.Unchanged(KvStatus.RangeTooLarge);
-        }
-
         if (count == 0)
         {
             return entry.Unchanged(KvStatus.Done);

@@ -104,46 +104,26 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     public static byte[] Encode(
         ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, KvCondition condition = default, bool wantsPrevious = false, LeaseBinding lease = default)
     {
-        byte[] command = GC.AllocateUninitializedArray<byte>(PrefixBytes(key.Length, lease) + value.Length);
-        int headerBytes = WriteHeader(command, key, value.Length, condition, wantsPrevious, lease);
-        value.CopyTo(command.AsSpan(headerBytes));
-        return command;
-    }
-
-    /// <summary>How many bytes of a put come before its value.</summary>
-    public static int PrefixBytes(int keyBytes, LeaseBinding lease = default) => HeaderBytes + lease.EncodedBytes + keyBytes;
-
-    /// <summary>Writes the part of the command that precedes the value. The caller must place the value directly after the written bytes.</summary>
-    /// <returns>The number of bytes written; see <see cref="PrefixBytes"/>.</returns>
-    /// <exception cref="ArgumentException">The key, the value's length, the condition or the lease is not allowed in a command, or <paramref name="target"/>
-    /// is too short.</exception>
-    public static int WriteHeader(
-        Span<byte> target, ReadOnlySpan<byte> key, int valueBytes, KvCondition condition, bool wantsPrevious, LeaseBinding lease = default)
-    {
         CommandLayout.CheckKey(key);
-        ArgumentOutOfRangeException.ThrowIfNegative(valueBytes);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(valueBytes, HardLimits.MaxValueBytes);
-        int length = PrefixBytes(key.Length, lease);
-        if (target.Length < length)
-        {
-            throw new ArgumentException(FormattableString.Invariant($"{length} bytes do not fit into {target.Length}."), nameof(target));
-        }
-
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(value.Length, HardLimits.MaxValueBytes);
         if (!lease.IsWellFormed)
         {
             throw new ArgumentException(FormattableString.Invariant($"{lease} is not a lease that a key can have."), nameof(lease));
         }
 
+        int keyAt = HeaderBytes + lease.EncodedBytes;
+        byte[] command = GC.AllocateUninitializedArray<byte>(keyAt + key.Length + value.Length);
         int flags = (wantsPrevious ? CommandLayout.WantsPreviousFlag : 0) | ((int)lease.Kind << LeaseShift);
-        CommandLayout.WriteKeyWrite(target, Kind, key.Length, condition, (byte)flags);
-        BinaryPrimitives.WriteInt32LittleEndian(target[ValueBytesAt..], valueBytes);
+        CommandLayout.WriteKeyWrite(command, Kind, key.Length, condition, (byte)flags);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(ValueBytesAt), value.Length);
         if (lease.EncodedBytes > 0)
         {
-            BinaryPrimitives.WriteInt64LittleEndian(target[HeaderBytes..], lease.Number);
+            BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(HeaderBytes), lease.Number);
         }
 
-        key.CopyTo(target[(length - key.Length)..]);
-        return length;
+        key.CopyTo(command.AsSpan(keyAt));
+        value.CopyTo(command.AsSpan(keyAt + key.Length));
+        return command;
     }
 
     static string? ICommand<PutCommand>.Read(ReadOnlySpan<byte> bytes, out PutCommand command)

@@ -64,8 +64,12 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
 
         // The replaced versions must stay in the history, or the revert could not be reverted, and no watcher would see it.
         fits &= _historyBytes <= Math.Clamp(quotaBytes - _state.LiveBytes - _growthBytes, 0, _state.Limits.MaxHistoryBytes);
-        return Puts > 0 && !_state.HasCapacityFor(_growthBytes) ? entry.Unchanged(KvStatus.QuotaReached)
-            : !fits || Puts + Deletes > _state.Limits.MaxRangeKeys ? entry.Unchanged(KvStatus.RangeTooLarge) : null;
+        if (Puts > 0 && !_state.HasCapacityFor(_growthBytes))
+        {
+            return entry.Unchanged(KvStatus.QuotaReached);
+        }
+
+        return fits ? null : entry.Unchanged(KvStatus.RangeTooLarge);
     }
 
     /// <summary>True if a change is that of a key with a lease, which the revert leaves alone both at the preview and now. Otherwise a prefix with

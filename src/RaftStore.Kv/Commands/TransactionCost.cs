@@ -23,11 +23,6 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
     private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
 
-    /// <summary>The keys that the transaction has put so far. Puts are recorded only if the size of ranges is limited.</summary>
-    private readonly List<byte[]> _puts = [];
-
-    /// <summary>The number of keys in the ranges to compare, delete and return. Single-key operations do not add to this key count.</summary>
-    private long _rangeKeys;
     private long _resultBytes;
     private long _putBytes;
     private long _growthBytes;
@@ -45,8 +40,6 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     internal ResultSizeBudget Inline
         => ResultSizeBudget.Default with { Bytes = Math.Min(ResultSizeBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes) };
 
-    private bool CountsKeys => limits.MaxRangeKeys != KvLimits.None;
-
     /// <inheritdoc cref="MaxPutBytes"/>
     internal static long PutBytesLimit(KvLimits limits) => Math.Max(MaxPutBytes, limits.EffectiveQuotaBytes / 16);
 
@@ -54,10 +47,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <param name="chosen">A new object in which this method records the chosen branch.</param>
     internal IEnumerable Check(TransactionPlan plan, TransactionBranch chosen)
     {
-        bool limitsComparisons = state is not null;
-        long comparisonCost = CountsKeys || limitsComparisons ? CountCompared(plan) : 0;
-        if ((limitsComparisons && comparisonCost > HardLimits.MaxComparedKeys)
-            || (CountsKeys && (_rangeKeys > limits.MaxRangeKeys || plan.Total > Math.Max(HardLimits.MaxPlainOperations, limits.MaxRangeKeys))))
+        if (state is not null && CountCompared(plan) > HardLimits.MaxComparedKeys)
         {
             Status = KvStatus.RangeTooLarge;
             yield break;
@@ -68,8 +58,12 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             yield return pause;
         }
 
-        Status = Add(chosen) is not KvStatus.Done and var refusal ? refusal
-            : _needsOldVersions && ChangesNeededKey(chosen, new SortedSet<byte[]>(KeyOrder)) ? KvStatus.KeyNotFound : KvStatus.Done;
+        Status = Add(chosen);
+        if (Status == KvStatus.Done && _needsOldVersions && ChangesNeededKey(chosen, new SortedSet<byte[]>(KeyOrder)))
+        {
+            Status = KvStatus.KeyNotFound;
+        }
+
         if (Status == KvStatus.Done && _putBytes > 0 && state is { Quotas.Count: > 0 })
         {
             TransactionQuotaCheck quotas = new(state);
@@ -81,20 +75,21 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             Exceeded = quotas.Exceeded;
         }
 
-        Status = Status != KvStatus.Done ? Status : Exceeded is not null ? KvStatus.PrefixQuotaReached : CheckWrites();
+        if (Status == KvStatus.Done)
+        {
+            Status = Exceeded is null ? CheckWrites() : KvStatus.PrefixQuotaReached;
+        }
     }
 
     private static long BytesOf(KeyVersion? version) => version is { } live ? KvResult.ItemBytes + live.StoredBytes : 0;
 
-    /// <summary>Adds the keys of all range comparisons, in both branches, to <see cref="_rangeKeys"/>.</summary>
-    /// <returns>Their cost; see <see cref="KvCompare.CostPerKey"/>.</returns>
+    /// <summary>The cost of all range comparisons, in both branches; see <see cref="KvCompare.CostPerKey"/>.</summary>
     private long CountCompared(TransactionPlan plan)
     {
         long cost = 0;
         foreach (KvCompare compare in plan.Compares)
         {
             long keys = compare.Range is { } range ? store.Count(range, asOf) : 0;
-            _rangeKeys += keys;
             cost += keys * compare.CostPerKey;
         }
 
@@ -152,10 +147,17 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             return KvStatus.Done;
         }
 
-        return !state.HasCapacityFor(_growthBytes) ? KvStatus.QuotaReached
-            : !state.Leases.Allow(limits, state.Account, _moreLeases) ? KvStatus.TooManyLeases
-            : _putBytes > PutBytesLimit(limits) ? KvStatus.RangeTooLarge
-            : KvStatus.Done;
+        if (!state.HasCapacityFor(_growthBytes))
+        {
+            return KvStatus.QuotaReached;
+        }
+
+        if (!state.Leases.Allow(limits, state.Account, _moreLeases))
+        {
+            return KvStatus.TooManyLeases;
+        }
+
+        return _putBytes > PutBytesLimit(limits) ? KvStatus.RangeTooLarge : KvStatus.Done;
     }
 
     private KvStatus Add(TransactionBranch branch)
@@ -177,7 +179,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             }
         }
 
-        return _rangeKeys > limits.MaxRangeKeys || _resultBytes > HardLimits.MaxResultBytes ? KvStatus.RangeTooLarge : KvStatus.Done;
+        return _resultBytes > HardLimits.MaxResultBytes ? KvStatus.RangeTooLarge : KvStatus.Done;
     }
 
     private KvStatus Add(ReadOnlySpan<byte> command, IndexNode? likelyLeaf)
@@ -194,12 +196,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         }
 
         _resultBytes += command.Length + DeferredBytes;
-        if (CommandLayout.TryRead(command, out DeleteRangeCommand deleteRange))
-        {
-            _rangeKeys += CountsKeys ? store.Count(deleteRange.Range, asOf) : 0;
-        }
-
-        return CommandLayout.TryRead(command, out ReadRangeCommand read) ? AddRead(read.Query) : KvStatus.Done;
+        return CommandLayout.TryRead(command, out ReadRangeCommand read) ? CheckRead(read.Query) : KvStatus.Done;
     }
 
     private KvStatus AddPut(in PutCommand put, in KeyLookupResult was, KvState changed)
@@ -209,32 +206,16 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         _growthBytes += put.GrowthBytes(was);
         _resultBytes += put.WantsPrevious ? BytesOf(was.Live) : 0;
         _moreLeases += put.Lease.More(changed.Leases, changed.Account, was);
-        if (CountsKeys)
-        {
-            _puts.Add(put.Key.ToArray());
-        }
-
         return put.Key.Length > limits.MaxKeyBytes || put.Value.Length > limits.MaxValueBytes ? KvStatus.TooLarge : put.Check(changed, was);
     }
 
-    private KvStatus AddRead(in RangeQuery query)
+    private KvStatus CheckRead(in RangeQuery query)
     {
         if (query.Revision != 0 && !readable.Allow(query.Revision))
         {
             return query.Revision > readable.Max ? KvStatus.FutureRevision : KvStatus.AlreadyCompacted;
         }
 
-        if (!CountsKeys)
-        {
-            return KvStatus.Done;
-        }
-
-        // A read of the latest revision also sees the transaction's own puts. A query that is not IsSimple scans every key of its range.
-        KeyRange range = query.Range;
-        int seen = query.Revision == 0 && !query.CountOnly ? _puts.Count(key => range.Contains(key)) : 0;
-        long limit = query.CountOnly ? 0 : query.Limit == 0 ? long.MaxValue : query.Limit;
-        long count = seen + store.Count(range, asOf);
-        _rangeKeys += query.IsSimple ? Math.Min(limit, count) : count;
         return KvStatus.Done;
     }
 }

@@ -75,9 +75,6 @@ public sealed class KvSnapshotLoader
         Refused,
     }
 
-    /// <summary>True if this loader builds no store.</summary>
-    public bool ChecksOnly => _checksOnly;
-
     /// <summary>Adds the next block of the snapshot. Blocks may be split at any byte.</summary>
     /// <exception cref="FormatException">The bytes are not a snapshot in a known format; the loader cannot be used any more.</exception>
     public void Add(ReadOnlySpan<byte> block)

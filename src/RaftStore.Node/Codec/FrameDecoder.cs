@@ -185,6 +185,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             MaxRulesVersion = (RulesVersion)record.MaxRulesVersion,
             MemoryQuotaBytes = record.MemoryQuotaBytes,
             DiskQuotaBytes = record.DiskQuotaBytes,
+            NodeQuotaBytes = record.NodeQuotaBytes,
         };
         if (!record.IsLeader)
         {

@@ -169,6 +169,7 @@ internal static class MessageEncoder
         MaxRulesVersion = (int)response.MaxRulesVersion,
         MemoryQuotaBytes = response.MemoryQuotaBytes,
         DiskQuotaBytes = response.DiskQuotaBytes,
+        NodeQuotaBytes = response.NodeQuotaBytes,
         IsLeader = response.View is not null,
         CommitIndex = response.View?.CommitIndex ?? 0,
         Members = [.. (response.View?.Members ?? []).Select(WireRecords.ToRecord)],

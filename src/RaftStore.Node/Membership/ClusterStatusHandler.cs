@@ -45,6 +45,7 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
             MaxRulesVersion = context.Options.MaxRulesVersion,
             MemoryQuotaBytes = context.Options.MemoryQuotaBytes,
             DiskQuotaBytes = context.DiskQuotaBytes,
+            NodeQuotaBytes = context.Options.NodeQuotaBytes,
         });
 
     private ClusterView LocalView()

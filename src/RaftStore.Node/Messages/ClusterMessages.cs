@@ -15,4 +15,7 @@ internal sealed record ClusterStatusResponse(NodeId From, NodeId To, long Term, 
 
     /// <summary>The largest state for which the sender's disk has ample space, in bytes; 0 if that is unknown, or if no compaction would help.</summary>
     public long DiskQuotaBytes { get; init; }
+
+    /// <inheritdoc cref="NodeOptions.NodeQuotaBytes"/>
+    public long NodeQuotaBytes { get; init; }
 }

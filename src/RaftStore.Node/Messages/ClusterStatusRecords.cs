@@ -46,6 +46,10 @@ public sealed record ClusterStatusResponseRecord
     /// <summary>The largest state for which the sender's disk has ample space, in bytes; 0 if the sender reports none.</summary>
     [ProtoMember(7)]
     public long DiskQuotaBytes { get; init; }
+
+    /// <inheritdoc cref="NodeOptions.NodeQuotaBytes"/>
+    [ProtoMember(8)]
+    public long NodeQuotaBytes { get; init; }
 }
 
 /// <summary>A member's state as the leader knows it; -1 means unknown.</summary>

@@ -69,7 +69,7 @@ internal sealed class LoopComponents
             new ClockProposer(context, _log),
             _writes,
             new AutoCompactor(context, CreateProposer(), Applier),
-            new DiskCompactor(context, _rpc, CreateProposer(), Applier),
+            new SpaceCompactor(context, _rpc, CreateProposer(), Applier),
             Applier.LeaseResponses,
             new LeaseExpirer(context, CreateProposer(), Applier, renewals),
             renewals,

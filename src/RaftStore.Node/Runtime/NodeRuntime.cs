@@ -5,8 +5,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Runs a <see cref="Replica"/> in production: two threads share the event loop and the log (<see cref="ThreadRoles"/>). A third thread handles
-/// snapshots, and a fourth reads old entries for lagging followers.</summary>
+/// <summary>Runs a <see cref="Replica"/> in production: one thread runs the event loop, and one writes the log (ADR 17). A third handles snapshots,
+/// and a fourth reads old entries for lagging followers.</summary>
 public sealed class NodeRuntime : IDisposable
 {
     /// <summary>How often to check whether delayed log writes may continue, or whether a thread has ended.</summary>
@@ -30,12 +30,10 @@ public sealed class NodeRuntime : IDisposable
     private readonly Action<Exception> _onFatal;
     private readonly NodeClock _clock;
     private readonly ManualResetEventSlim _workersStopped = new();
-    private readonly ThreadRoles _roles = new(static () => NodeClock.SystemMs);
-    private readonly InlineExecutionPolicy _policy = new();
     private readonly ActiveClientCounter _clients;
     private readonly IProcessTuning? _tuning;
-    private readonly Thread _firstThread;
-    private readonly Thread _secondThread;
+    private readonly Thread _loopThread;
+    private readonly Thread _logThread;
     private readonly Thread _snapshotThread;
     private readonly Thread _logFetchThread;
     private int _isFatal;
@@ -68,8 +66,8 @@ public sealed class NodeRuntime : IDisposable
                 : throw new OperationCanceledException("The node is stopping; its snapshot was not finished.");
         };
         _replica.SnapshotWorker.Reclaim = tuning is null ? null : tuning.CollectGarbage;
-        _firstThread = MakeThread("raftstore-1", RunRoles);
-        _secondThread = MakeThread("raftstore-2", RunRoles);
+        _loopThread = MakeThread("raftstore-loop", RunEventLoop);
+        _logThread = MakeThread("raftstore-log", WriteLog);
         _snapshotThread = MakeThread("raftstore-snapshot", RunSnapshots);
         _logFetchThread = MakeThread("raftstore-fetch", RunLogFetches);
     }
@@ -92,8 +90,8 @@ public sealed class NodeRuntime : IDisposable
     {
         _isStarted = true;
         _replica.ContinuationMode = ContinuationMode.SomeInline;
-        _firstThread.Start();
-        _secondThread.Start();
+        _loopThread.Start();
+        _logThread.Start();
         _snapshotThread.Start();
         _logFetchThread.Start();
     }
@@ -121,7 +119,7 @@ public sealed class NodeRuntime : IDisposable
         StopWorkers();
         _isStopping = true;
         _replica.EndWaiting();
-        bool haveEnded = Array.TrueForAll([_firstThread, _secondThread, _snapshotThread, _logFetchThread], JoinUnlessDiskHangs);
+        bool haveEnded = Array.TrueForAll([_loopThread, _logThread, _snapshotThread, _logFetchThread], JoinUnlessDiskHangs);
         _isStarted = false;
         return haveEnded;
     }
@@ -172,31 +170,13 @@ public sealed class NodeRuntime : IDisposable
         }
     }
 
-    private void RunRoles()
+    private void RunEventLoop()
     {
         _isEventLoopThread = true;
-        for (ThreadRole role = _roles.Await(); role != ThreadRole.None; role = _roles.Await())
-        {
-            if (role == ThreadRole.Log || !RunEventLoop())
-            {
-                WriteLog();
-            }
-        }
-    }
-
-    /// <summary>Runs the event loop until the node stops. If syncs are fast, this thread also writes the log between iterations.</summary>
-    /// <returns>False if the other thread has taken over the event loop, and this thread now writes the log.</returns>
-    private bool RunEventLoop()
-    {
         while (!_isStopping && !IsFatal)
         {
             SampleLoad();
             _replica.RunOnce(_clock.NowMs, _clock);
-            if (_log.HasWork && !WriteOrDelegate())
-            {
-                return false;
-            }
-
             _replica.WaitForInput(_replica.HasWork ? 0 : SleepMs());
         }
 
@@ -208,11 +188,7 @@ public sealed class NodeRuntime : IDisposable
             // From here on, the event loop starts no new log writes. Writes that have already started are completed and synced before the threads end.
             _isLoopOver = true;
             _log.Stop();
-            _roles.OfferLog();
         }
-
-        _roles.End();
-        return true;
     }
 
     // A clock that an injected fault slows down may recover during the sleep, so only a fast clock changes the sleep's length.
@@ -228,75 +204,35 @@ public sealed class NodeRuntime : IDisposable
         }
     }
 
-    /// <returns>False if the other thread now runs the event loop.</returns>
-    private bool WriteOrDelegate()
-    {
-        if (!_policy.WritesInline || _log.HasHousekeeping)
-        {
-            _roles.OfferLog();
-            return true;
-        }
-
-        if (!_roles.TryBeginWriting())
-        {
-            return true;
-        }
-
-        WriteOnce();
-        return _roles.EndWriting();
-    }
-
     private void WriteLog()
     {
         while (!IsFatal)
         {
             bool isLast = _isLoopOver;
-            while (!IsFatal && WriteOnce())
+            StallLog();
+            if (_log.RunOnce() is { } completion)
             {
+                Volatile.Write(ref _writesFinished, _writesFinished + 1);
+                _replica.LogCompleted(completion);
             }
-
-            if (isLast || (_policy.WritesInline && _roles.TryLeaveLog(() => _log.HasWork || _isLoopOver)))
+            else if (isLast)
             {
                 return;
             }
-
-            _log.WaitForWork(IdleWaitMs);
+            else
+            {
+                _log.WaitForWork(IdleWaitMs);
+            }
         }
     }
 
-    /// <returns>False if there was nothing to write.</returns>
-    private bool WriteOnce()
+    private void StallLog()
     {
-        // A delay from fault injection counts as disk latency, so it can move log writes to the other thread, as a slow disk would.
-        long stalledMs = StallLog();
-        if (_log.RunOnce() is not LogCompletion completion)
-        {
-            return false;
-        }
-
-        if (completion.SyncMicroseconds > 0)
-        {
-            _policy.Wrote(completion.SyncMicroseconds + (stalledMs * 1000));
-        }
-
-        Volatile.Write(ref _writesFinished, _writesFinished + 1);
-        _replica.LogCompleted(completion);
-        return true;
-    }
-
-    private long StallLog()
-    {
-        if (_logStallMs == 0)
-        {
-            return 0;
-        }
-
         long sinceMs = NodeClock.SystemMs;
-        while (_log.HasWork && NodeClock.SystemMs - sinceMs < _logStallMs && !_workersStopped.Wait(PollMs))
+        while (NodeClock.SystemMs - sinceMs < _logStallMs && _log.HasWork && !_workersStopped.IsSet)
         {
+            _workersStopped.Wait(PollMs);
         }
-
-        return NodeClock.SystemMs - sinceMs;
     }
 
     private void RunSnapshots()
@@ -342,7 +278,6 @@ public sealed class NodeRuntime : IDisposable
         StopWorkers();
         _replica.EndWaiting();
         _log.Stop();
-        _roles.End();
         _onFatal(failure);
     }
 }

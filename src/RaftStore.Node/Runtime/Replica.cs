@@ -31,7 +31,7 @@ public sealed class Replica
         _inputs = new InputQueue(options);
         _decoder = new FrameDecoder(options.Cluster, options.Raft.Id);
         SnapshotFile? latest = start.Snapshots.Latest;
-        SnapshotWorker = new SnapshotWorker(options, start.Snapshots, start.Quarantine, _inputs, isStateEmpty: start.Initial.Applied.Index == 0);
+        SnapshotWorker = new SnapshotWorker(options, start.Snapshots, start.Quarantine, _inputs);
         LogFetchWorker = new LogFetchWorker(start.Log.Reader, _inputs);
         Core = new RaftNode(options.Raft, start.Initial);
         LoopContext context = new()

@@ -14,17 +14,13 @@ internal sealed class IncrementalSnapshotReader(SnapshotFileReader reader, KvSna
 
     public KvSnapshotLoader Loader { get; } = loader;
 
-    /// <inheritdoc cref="SnapshotFileReader.CanReadBlock"/>
-    public bool CanRead(long heldBytes) => reader.CanReadBlock(heldBytes);
-
     /// <summary>Reads the next piece.</summary>
-    /// <param name="heldBytes">How much of a growing file has arrived. Omit it for a complete file.</param>
     /// <returns>True at the end, after every checksum in the file has matched.</returns>
     /// <exception cref="DataDirectoryException">The file is damaged.</exception>
     /// <exception cref="FormatException">The file's content is in a format that this version of RaftStore cannot read.</exception>
-    public bool ReadNext(long heldBytes = long.MaxValue)
+    public bool ReadNext()
     {
-        for (int read = 0; read < pieceBytes && CanRead(heldBytes);)
+        for (int read = 0; read < pieceBytes;)
         {
             ReadOnlyMemory<byte> block = reader.ReadBlock();
             if (block.IsEmpty)

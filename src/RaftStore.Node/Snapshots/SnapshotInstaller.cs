@@ -11,8 +11,6 @@ internal sealed class SnapshotInstaller(
     SnapshotScheduler scheduler,
     SnapshotWorker worker) : LoopComponent
 {
-    private bool _isStateEmpty = applier.Last.Index == 0;
-
     /// <summary>The lowest index at which a received snapshot is useful. The snapshot must not be older than this node's applied state or newest
     /// snapshot.</summary>
     public long MinIndex => Math.Max(applier.StartedIndex, scheduler.LatestIndex);
@@ -23,15 +21,6 @@ internal sealed class SnapshotInstaller(
         inputs.Add<LoadProgressEvent>(progress => context.Loading = context.Loading! with { LoadedBytes = progress.DoneBytes });
         inputs.Add<SnapshotLoadedEvent>(Handle);
         inputs.Add<RefusedSnapshot>(Handle);
-    }
-
-    public override void Applied()
-    {
-        if (_isStateEmpty)
-        {
-            _isStateEmpty = false;
-            worker.Enqueue(new StopPreloadingJob());
-        }
     }
 
     /// <summary>Handles a snapshot chunk that the Raft core has accepted.</summary>

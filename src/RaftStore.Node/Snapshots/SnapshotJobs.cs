@@ -30,9 +30,6 @@ internal sealed record CancelOldSendsJob;
 /// <param name="Replaces">True if the received snapshot may replace a corrupt local snapshot at the same index.</param>
 internal sealed record StoreChunkJob(InstallSnapshot Chunk, bool Replaces = false);
 
-/// <summary>This node's state is no longer empty, so a snapshot must not be loaded next to it.</summary>
-internal sealed record StopPreloadingJob;
-
 /// <summary>Mark this node as quarantined.</summary>
 internal sealed record MarkQuarantineJob(QuarantineInfo Note);
 

@@ -22,16 +22,9 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
     public Action? Reclaim { get; set; }
 
     /// <summary>Frees the old state, and opens the snapshot.</summary>
-    /// <param name="loaded">The snapshot's state if it is already built, or null.</param>
-    public void Begin(LoadSnapshotJob job, KvStore? loaded)
+    public void Begin(LoadSnapshotJob job)
     {
         job.Dropped?.Dispose();
-        if (loaded is not null)
-        {
-            inputs.AddEvent(new SnapshotLoadedEvent(job.Metadata, loaded));
-            return;
-        }
-
         job = job with { Dropped = null };
         Reclaim?.Invoke();
         SnapshotFile? latest = store.Latest;
@@ -54,7 +47,8 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
             {
                 KvStore loaded = KvStore.FromSnapshot(_reader.Loader);
                 _reader.Close();
-                (_reader, _job) = (null, null);
+                _reader = null;
+                _job = null;
                 inputs.AddEvent(new SnapshotLoadedEvent(job.Metadata, loaded));
                 return;
             }

@@ -5,12 +5,10 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Assembles a snapshot from the leader's chunks, and verifies its checksums and state hash. Verification holds only one key version in memory at a
-/// time, unless the node's state is empty: then the same pass builds the new state. The file gets its final name only after verification, so a corrupt snapshot
-/// from the sender can never prevent a restart. Snapshot thread only.</summary>
-internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue inputs, SnapshotPreloader preloader)
+/// time. The file gets its final name only after verification, so a corrupt snapshot from the sender can never prevent a restart.
+/// Snapshot thread only.</summary>
+internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
-    // The state of the snapshot that the event loop is deciding about, if verification has built it.
-    private KvStore? _loaded;
     private InstallSnapshot? _checked;
     private IncrementalSnapshotReader? _reader;
     private bool _replaces;
@@ -53,7 +51,6 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
             long held = store.Receive(chunk.Snapshot, chunk.OffsetBytes, chunk.Data.Span);
             if (held < chunk.Snapshot.LengthBytes)
             {
-                preloader.Received(chunk.Snapshot, held);
                 Report(chunk, held);
                 return;
             }
@@ -63,7 +60,6 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         catch (StorageIoException failure) when (failure.IsDiskFull)
         {
             // The disk filled up after the check above. The free space is checked again when the next chunk arrives.
-            preloader.Reset();
         }
     }
 
@@ -75,16 +71,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         {
             if (_reader!.ReadNext())
             {
-                if (_reader.Loader.ChecksOnly)
-                {
-                    _reader.Loader.Check();
-                }
-                else
-                {
-                    _loaded = KvStore.FromSnapshot(_reader.Loader);
-                    preloader.Forbid();
-                }
-
+                _reader.Loader.Check();
                 EndChecking();
                 store.CompleteReceived(whole.Snapshot, _replaces);
                 _isUndecided = true;
@@ -98,43 +85,18 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         catch (StorageIoException failure) when (failure.IsDiskFull)
         {
             // The file is dropped. The response to the next probe tells the sender that the received data was discarded.
-            TakeLoaded()?.Dispose();
         }
     }
 
     /// <summary>Records that the event loop has decided whether to load the last snapshot. The next snapshot is not checked while the last snapshot is still
     /// being loaded.</summary>
-    /// <returns>The snapshot's state, which the caller now owns; null if verification did not build it.</returns>
-    public KvStore? Decided()
-    {
-        _isUndecided = false;
-        return TakeLoaded();
-    }
-
-    /// <summary>Frees any state that verification has built, because the node's own state is no longer empty.</summary>
-    public void StopPreloading()
-    {
-        preloader.Forbid();
-        TakeLoaded()?.Dispose();
-        if (_checked is { } whole && !_reader!.Loader.ChecksOnly)
-        {
-            EndChecking();
-            BeginChecking(whole, _replaces);
-        }
-    }
-
-    private KvStore? TakeLoaded()
-    {
-        (KvStore? loaded, _loaded) = (_loaded, null);
-        return loaded;
-    }
+    public void Decided() => _isUndecided = false;
 
     private void BeginChecking(InstallSnapshot last, bool replaces)
     {
         try
         {
-            _reader = preloader.Take(last.Snapshot)
-                ?? new IncrementalSnapshotReader(store.OpenReceived(last.Snapshot), new KvSnapshotLoader(checksOnly: !preloader.IsAllowed), pieceBytes);
+            _reader = new IncrementalSnapshotReader(store.OpenReceived(last.Snapshot), new KvSnapshotLoader(checksOnly: true), pieceBytes);
         }
         catch (DataDirectoryException damage)
         {

@@ -20,7 +20,6 @@ public sealed class SnapshotWorker
     private readonly SnapshotSaver _saver;
     private readonly SnapshotSenders _senders;
     private readonly SnapshotReceiver _receiver;
-    private readonly SnapshotPreloader _preloader;
     private readonly SnapshotLoader _loader;
     private readonly QuarantineMarker _quarantine;
     private int _waitingChunks;
@@ -30,7 +29,7 @@ public sealed class SnapshotWorker
     // True if the last run left work that can continue without new input. Other threads read this field under the lock.
     private bool _hasJob;
 
-    internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMarker quarantine, InputQueue inputs, bool isStateEmpty)
+    internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMarker quarantine, InputQueue inputs)
     {
         _quarantine = quarantine;
         _inputs = inputs;
@@ -38,8 +37,7 @@ public sealed class SnapshotWorker
         _saver = new SnapshotSaver(store, rate);
         _senders = new SnapshotSenders(options, store, rate, inputs);
         int pieceBytes = PieceChunks * options.SnapshotChunkBytes;
-        _preloader = new SnapshotPreloader(store, pieceBytes, isStateEmpty);
-        _receiver = new SnapshotReceiver(store, pieceBytes, inputs, _preloader);
+        _receiver = new SnapshotReceiver(store, pieceBytes, inputs);
         _loader = new SnapshotLoader(store, pieceBytes, inputs);
     }
 
@@ -125,7 +123,7 @@ public sealed class SnapshotWorker
 
         lock (_gate)
         {
-            _hasJob = _receiver.CanCheck || _preloader.CanRead || _loader.IsInProgress || _senders.CanSend(nowMs);
+            _hasJob = _receiver.CanCheck || _loader.IsInProgress || _senders.CanSend(nowMs);
         }
 
         return worked;
@@ -182,12 +180,6 @@ public sealed class SnapshotWorker
             return true;
         }
 
-        if (_preloader.CanRead)
-        {
-            _preloader.ReadNext();
-            return true;
-        }
-
         if (!_receiver.CanCheck)
         {
             return false;
@@ -230,13 +222,11 @@ public sealed class SnapshotWorker
                 _receiver.Handle(receive);
                 break;
             case LoadSnapshotJob load:
-                _loader.Begin(load, _receiver.Decided());
+                _receiver.Decided();
+                _loader.Begin(load);
                 break;
             case SkipSnapshotLoadJob:
-                _receiver.Decided()?.Dispose();
-                break;
-            case StopPreloadingJob:
-                _receiver.StopPreloading();
+                _receiver.Decided();
                 break;
             case MarkQuarantineJob mark:
                 _inputs.AddEvent(new QuarantineMarkedEvent(TryMark(mark.Note)));

@@ -41,7 +41,6 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
         endpoint.Use(next => connection =>
         {
             InputOf(connection).Handshake = null;
-            TlsBatchingWriter.Attach(connection);
             return connection.Features.Get<CertificateFeature>() is { } trusted ? CloseIfDistrustedAsync(connection, next, trusted.End) : next(connection);
         });
     }
@@ -68,7 +67,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
             CertificateChainPolicy = current.TrustOnlyAuthorities(),
 
             // Sessions with client certificates must not be resumed, because a resumed session lacks the client's intermediate CAs.
-            AllowTlsResume = current.Authorities is null || OpenSslDefaults.AreApplied,
+            AllowTlsResume = current.Authorities is null,
             RemoteCertificateValidationCallback = (_, certificate, chain, _) => Accepts(connection, certificate, chain),
         };
     }

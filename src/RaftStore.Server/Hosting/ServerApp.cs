@@ -113,7 +113,7 @@ internal static class ServerApp
         KestrelServerLimits limits = kestrel.Limits;
         limits.MaxConcurrentUpgradedConnections = 0;
         limits.Http2.MaxStreamsPerConnection = connections.MaxStreams;
-        limits.MaxRequestBodySize = settings.MaxValueBytes;
+        limits.MaxRequestBodySize = Kv.HardLimits.MaxValueBytes;
         limits.MaxRequestLineSize = MaxRequestLineBytes;
         limits.MaxRequestHeadersTotalSize = MaxRequestHeaderBytes;
         limits.MaxRequestHeaderCount = MaxRequestHeaders;

@@ -7,7 +7,7 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>Reads the bodies of all requests. Each endpoint sets its own limit (<see cref="EndpointPolicy.BodyLimit"/>); all endpoints share
 /// <see cref="MemoryBudget.Requests"/>.</summary>
-internal sealed class BodyReader(ServerSettings settings, MemoryBudget budget)
+internal sealed class BodyReader(MemoryBudget budget)
 {
     /// <summary>This many bytes of a body must arrive within each <see cref="ReadTimeout"/>.</summary>
     private const int StepBytes = 4 << 10;
@@ -30,10 +30,9 @@ internal sealed class BodyReader(ServerSettings settings, MemoryBudget budget)
             new Problem(ProblemType.UnsupportedMediaType, "The body must be a JSON object, sent with Content-Type: application/json (curl --json does that)."));
 
     /// <summary>Reads a whole body.</summary>
-    /// <param name="prefixBytes">Free bytes to leave in front of the body.</param>
     /// <returns>Null if <paramref name="body"/> holds the whole body; otherwise the error to respond with.</returns>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<Problem?> ReadAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body, int prefixBytes = 0)
+    public async ValueTask<Problem?> ReadAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body)
     {
         HttpRequest http = context.Request;
         if (http.ContentLength is { } announced && await policy.BodyLimit(announced) is { } refused)
@@ -52,14 +51,13 @@ internal sealed class BodyReader(ServerSettings settings, MemoryBudget budget)
             return refused;
         }
 
-        if (http.ContentLength is not { } length || length > settings.MaxValueBytes)
+        if (http.ContentLength is not { } length || length > Kv.HardLimits.MaxValueBytes)
         {
             // Kestrel's limit includes the chunk framing, so it would reject a chunked value that is just below our limit.
             RemoveKestrelLimit(context);
         }
 
         PipeReader reader = http.BodyReader;
-        body.Begin(prefixBytes);
         while (true)
         {
             ReadResult read = await reader.ReadBodyAsync();
@@ -69,7 +67,8 @@ internal sealed class BodyReader(ServerSettings settings, MemoryBudget budget)
                 return await ReadLongAsync(context, policy, body, read);
             }
 
-            if (await policy.BodyLimit(bytes.Length) is var tooLong && (tooLong is not null || read.IsCompleted))
+            Problem? tooLong = await policy.BodyLimit(bytes.Length);
+            if (tooLong is not null || read.IsCompleted)
             {
                 body.Append(bytes, (int)bytes.Length);
                 reader.AdvanceTo(bytes.End);

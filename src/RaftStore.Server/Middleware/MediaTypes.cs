@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Primitives;
+using Microsoft.Net.Http.Headers;
 
 namespace RaftStore.Server.Middleware;
 
@@ -19,49 +20,10 @@ internal static class MediaTypes
     }
 
     /// <summary>True if a <c>Content-Type</c> is JSON, with any parameters.</summary>
-    public static bool IsJson(string? contentType)
-    {
-        ReadOnlySpan<char> type = contentType;
-        int semicolon = type.IndexOf(';');
-        return (semicolon < 0 ? type : type[..semicolon]).Trim().Equals(Json, StringComparison.OrdinalIgnoreCase);
-    }
+    public static bool IsJson(string? contentType) =>
+        MediaTypeHeaderValue.TryParse(contentType, out MediaTypeHeaderValue? type) && type.MediaType.Equals(Json, StringComparison.OrdinalIgnoreCase);
 
     /// <summary>True if an <c>Accept</c> header names exactly this type (no wildcard), with a weight above zero.</summary>
-    public static bool Accepts(StringValues accept, string mediaType)
-    {
-        foreach (string? header in accept)
-        {
-            foreach (Range range in header.AsSpan().Split(','))
-            {
-                ReadOnlySpan<char> entry = header.AsSpan()[range];
-                int semicolon = entry.IndexOf(';');
-                ReadOnlySpan<char> type = (semicolon < 0 ? entry : entry[..semicolon]).Trim();
-                if (type.Equals(mediaType, StringComparison.OrdinalIgnoreCase) && (semicolon < 0 || !IsZeroWeight(entry[(semicolon + 1)..])))
-                {
-                    return true;
-                }
-            }
-        }
-
-        return false;
-    }
-
-    private static bool IsZeroWeight(ReadOnlySpan<char> parameters)
-    {
-        foreach (Range range in parameters.Split(';'))
-        {
-            ReadOnlySpan<char> parameter = parameters[range].Trim();
-            if (parameter.StartsWith("q=", StringComparison.OrdinalIgnoreCase) && !parameter[2..].Trim("0.").IsEmpty)
-            {
-                return false;
-            }
-
-            if (parameter.StartsWith("q=", StringComparison.OrdinalIgnoreCase))
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
+    public static bool Accepts(StringValues accept, string mediaType) => MediaTypeHeaderValue.TryParseList(accept, out IList<MediaTypeHeaderValue>? types)
+        && types.Any(type => type.MediaType.Equals(mediaType, StringComparison.OrdinalIgnoreCase) && type.Quality != 0);
 }

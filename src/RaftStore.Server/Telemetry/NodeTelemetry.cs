@@ -45,7 +45,7 @@ internal sealed partial class NodeTelemetry(Meter meter, ILogger<NodeTelemetry> 
     public void PeerSendFailed(string peer) => _sendFailures.Add(1, new KeyValuePair<string, object?>("peer", peer));
 
     [LoggerMessage(1160, LogLevel.Warning,
-        "Entry {Index} (account: {Account}) took {DurationMs} ms to apply, and later writes waited. If the machine was not busy, lower --request-cost-limit")]
+        "Entry {Index} (account: {Account}) took {DurationMs} ms to apply, and later writes waited. If the machine was not busy, lower requestCostMax")]
     private static partial void LogSlowEntry(ILogger logger, long index, string account, long durationMs);
 
     private static Histogram<double> Create(Meter meter, string name, string help) =>

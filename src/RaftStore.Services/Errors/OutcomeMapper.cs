@@ -33,8 +33,8 @@ internal static class OutcomeMapper
 
     /// <summary>The error for a request whose ranges hold too many keys.</summary>
     public static Problem TooCostly(long cost, int limit) => new(ProblemType.RangeTooLarge,
-        $"This request would visit about {cost} keys, but --request-cost-limit allows {limit}. A compared key counts {CommandCost.ComparisonWeight} times. "
-        + "Use fewer or smaller ranges, in several requests.")
+        $"This request would visit about {cost} keys, but the setting requestCostMax allows {limit}. A compared key counts {CommandCost.ComparisonWeight} "
+        + "times. Use fewer or smaller ranges, in several requests.")
     {
         IsOfThisNode = true,
     };
@@ -82,9 +82,8 @@ internal static class OutcomeMapper
             $"Revision {result.Version} changed the prefix after the preview. Nothing was reverted. Look at a new preview.")
         { StoreRevision = result.Revision },
         KvStatus.RangeTooLarge => new Problem(ProblemType.RangeTooLarge,
-            "This touches more keys than the setting rangeKeysMax allows, compares over a million keys (the most that --request-cost-limit can allow), or "
-            + "needs more of the memory budget than one transaction may take: 16 MiB for the previous values of single keys, and 32 MiB or a sixteenth of "
-            + "the quota for its puts. Do it in parts."),
+            "This compares over a million keys, or needs more of the memory budget than one transaction may take: 16 MiB for the previous values of single "
+            + "keys, and 32 MiB or a sixteenth of the quota for its puts. Do it in parts."),
         KvStatus.QuotaReached => new Problem(ProblemType.QuotaReached,
             "The store is full or read-only; 'kvctl status' shows which. If it is full, its keys, leases and locks take the whole quota: delete some, or raise "
             + "--max-memory of the smallest voter, which the quota follows (and the setting quotaBytes, if you set it). If it is read-only, run "

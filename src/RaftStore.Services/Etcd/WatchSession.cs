@@ -33,16 +33,8 @@ internal sealed class WatchSession : IAsyncDisposable
     /// <summary>The maximum number of ids to remember for watches that a compaction has ended. Some clients never cancel a compacted watch.</summary>
     private const int MaxCompacted = 10_000;
 
-    /// <summary>The polling delay grows by this factor, so that polling adds about an eighth to the time that a progress request waits.</summary>
-    private const double ProgressBackoff = 1.125;
-
     /// <summary>How long the stream of an unauthenticated client stays open. An unauthenticated client cannot create watches.</summary>
     private static readonly TimeSpan UnauthenticatedLifetime = TimeSpan.FromSeconds(8);
-
-    /// <summary>The initial polling delay while a progress request waits for all changes to be sent.</summary>
-    private static readonly TimeSpan ProgressDelay = TimeSpan.FromMilliseconds(5);
-
-    private static readonly TimeSpan MaxProgressDelay = TimeSpan.FromSeconds(1);
 
     private readonly ReplicaHost _host;
     private readonly KvService _store;
@@ -73,6 +65,9 @@ internal sealed class WatchSession : IAsyncDisposable
 
     /// <summary>Ends waits for memory. It is cancelled while <see cref="_ending"/> has watches, so that they soon release their permits.</summary>
     private volatile CancellationTokenSource _interrupt = new();
+
+    /// <summary>Completes after the next batch; null unless a progress request waits for one.</summary>
+    private TaskCompletionSource? _nextBatch;
 
     private long _confirmedUntilMs = long.MinValue;
     private long _nextId;
@@ -185,20 +180,28 @@ internal sealed class WatchSession : IAsyncDisposable
     private async Task CreateAsync(WatchCreateRequest request)
     {
         WatchQuery? query = EtcdWatcher.ToQuery(request);
-        string? refusal = request.StartRevision < 0 ? EtcdErrors.Compacted().Status.Detail
-            : _call.Service.Caller.Refusal is { } unauthenticated ? ReasonOf(EtcdErrors.Of(unauthenticated))
-            : query is null ? "mvcc: watcher range is empty" : null;
         WatchStream? stream = null;
         Problem? problem = null;
+        string? refusal = CheckRequest(request, query);
         try
         {
-            (stream, problem) = refusal is null ? await OpenAsync(query!, request.StartRevision) : default;
-            refusal ??= problem?.Type == ProblemType.Unauthenticated ? ReasonOf(EtcdErrors.Of(problem)) : null;
-            refusal ??= problem?.Type == ProblemType.Overloaded ? $"{ReasonOf(EtcdErrors.Of(problem))}: {problem.Detail}" : null;
+            if (refusal is null)
+            {
+                (stream, problem) = await OpenAsync(query!, request.StartRevision);
+            }
         }
         catch (AccessDeniedException denied)
         {
             refusal = ReasonOf(EtcdErrors.Of(denied));
+        }
+
+        if (problem?.Type == ProblemType.Unauthenticated)
+        {
+            refusal = ReasonOf(EtcdErrors.Of(problem));
+        }
+        else if (problem?.Type == ProblemType.Overloaded)
+        {
+            refusal = $"{ReasonOf(EtcdErrors.Of(problem))}: {problem.Detail}";
         }
 
         if (refusal is not null)
@@ -225,6 +228,22 @@ internal sealed class WatchSession : IAsyncDisposable
                 stream.Dispose();
             }
         }
+    }
+
+    /// <returns>Why the watch is refused, or null.</returns>
+    private string? CheckRequest(WatchCreateRequest request, WatchQuery? query)
+    {
+        if (request.StartRevision < 0)
+        {
+            return EtcdErrors.Compacted().Status.Detail;
+        }
+
+        if (_call.Service.Caller.Refusal is { } unauthenticated)
+        {
+            return ReasonOf(EtcdErrors.Of(unauthenticated));
+        }
+
+        return query is null ? "mvcc: watcher range is empty" : null;
     }
 
     /// <summary>Opens a watch. By default, the watch starts after all acknowledged writes. If no quorum is reachable, the watch starts at this node's local
@@ -482,39 +501,56 @@ internal sealed class WatchSession : IAsyncDisposable
     /// revision.</summary>
     private async Task SendProgressAsync()
     {
-        // Poll with exponential backoff, because a watch that starts at a future revision can delay the notification for a long time.
-        TimeSpan pause = ProgressDelay;
-        long? requested = null;
-        for (bool isSent = false; !isSent; pause = pause < MaxProgressDelay ? pause * ProgressBackoff : pause)
+        // Read only once, because the watches of a busy node may never be at the newest revision.
+        long requested = await ReadRevisionAsync();
+        long revision = requested;
+        EtcdWatcher? behind = null;
+        while (true)
         {
-            await Task.Delay(pause, _host.Time, _end.Token);
-
-            // The read is linearizable while there is a leader, because the client may know of writes that this node has not applied yet. Read only once,
-            // because the watches of a busy node may never be at the newest revision.
-            requested ??= (await _store.ReadAsync(_call.Service, new ReadConstraints(IsStale: IsLeaderless))).View?.Revision;
-            if (requested is not { } revision)
-            {
-                continue;
-            }
-
+            // A watch catches up when the hub finds no changes for it, or when its changes are sent.
+            Task dispatched = _owner.Hub.NextDispatchAsync();
+            TaskCompletionSource sent = new(TaskCreationOptions.RunContinuationsAsynchronously);
             await _sendLock.AcquireAsync(_end.Token);
             try
             {
                 _end.Token.ThrowIfCancellationRequested();
+                if (behind is null || behind.IsEnded || behind.Stream.IsHandled(revision))
+                {
+                    // Clients resume after the revision of a notification. A revision below a watch's start or last event would make them repeat events.
+                    revision = _watches.Values.Aggregate(Math.Max(requested, _sentRevision), (highest, watch) => Math.Max(highest, watch.StartRevision));
+                    behind = _watches.Values.FirstOrDefault(watch => !watch.Stream.IsHandled(revision));
+                }
 
-                // Clients resume after the revision of a notification. A revision below a watch's start or last event would make them repeat events.
-                revision = _watches.Values.Aggregate(Math.Max(revision, _sentRevision), (highest, watch) => Math.Max(highest, watch.StartRevision));
-                isSent = _watches.Values.All(watch => watch.Stream.IsHandled(revision));
-                if (isSent)
+                if (behind is null)
                 {
                     _notifiedRevision = revision;
                     await _responses.WriteAsync(new WatchResponse { Header = _host.HeaderAt(revision), WatchId = NoWatch }, _end.Token);
+                    return;
                 }
+
+                _nextBatch = sent;
             }
             finally
             {
                 _sendLock.Release();
             }
+
+            await Task.WhenAny(dispatched, sent.Task).WaitAsync(_end.Token);
+        }
+    }
+
+    /// <summary>The read is linearizable while there is a leader, because the client may know of writes that this node has not applied yet.</summary>
+    private async Task<long> ReadRevisionAsync()
+    {
+        while (true)
+        {
+            ReadOutcome read = await _store.ReadAsync(_call.Service, new ReadConstraints(IsStale: IsLeaderless));
+            if (read.View is { } view)
+            {
+                return view.Revision;
+            }
+
+            await _host.DelayAsync(WatchHub.RetryMs, _end.Token);
         }
     }
 
@@ -568,6 +604,8 @@ internal sealed class WatchSession : IAsyncDisposable
             fill(batch);
             _sentRevision = Math.Max(_sentRevision, batch.Revision);
             await batch.SendAsync(_responses, _end.Token);
+            _nextBatch?.SetResult();
+            _nextBatch = null;
         }
         catch (Exception failure)
         {

@@ -24,7 +24,7 @@ internal sealed record DiffQuery(KeyRange Range, Moment From, Moment? To, int Ma
 /// <summary>Lists changes, compares two moments, and reverts prefixes. Long scans take turns with other work. Thread-safe.</summary>
 /// <remarks>The methods throw <see cref="AccessDeniedException"/> if the caller may read none of the keys, and <see cref="RevisionCompactedException"/> if the
 /// history is compacted during a scan. A reader must come from <see cref="KvService.ScanAsync"/>.</remarks>
-internal sealed class HistoryService(KvService store, FairQueuing fairness, ReplicaHost host, ServerSettings settings)
+internal sealed class HistoryService(KvService store, FairQueuing fairness, ReplicaHost host)
 {
     /// <summary>A step takes about 100 microseconds.</summary>
     private const int StepsPerTimeSlice = 8;
@@ -111,8 +111,8 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
                 KvStatus.AlreadyCompacted => problem ?? outcome.Problem,
                 KvStatus.RangeTooLarge => new Problem(ProblemType.RangeTooLarge,
                     "The revert does not fit, so nothing was changed. Either the history (setting historyPercent) cannot keep the values that it replaces, so "
-                    + "that it could not be undone; or the store has no space for the restored values beside their old versions; or it changes more keys "
-                    + "than the setting rangeKeysMax allows. Revert longer prefixes, one at a time, or delete the unwanted keys."),
+                    + "that it could not be undone; or the store has no space for the restored values beside their old versions. "
+                    + "Revert longer prefixes, one at a time, or delete the unwanted keys."),
                 _ => outcome.Problem,
             });
     }
@@ -154,10 +154,10 @@ internal sealed class HistoryService(KvService store, FairQueuing fairness, Repl
         }
 
         RevertPreview preview = new(read.Reader!, prefix, revision);
-        await RunAsync(call, () => preview.Step() && preview.Cost <= settings.MaxRequestCost);
-        return preview.Cost <= settings.MaxRequestCost ? (preview, null) : (null, new Problem(ProblemType.RangeTooLarge,
-            $"This revert would visit more than the {settings.MaxRequestCost} keys that --request-cost-limit allows. "
-            + "Revert longer prefixes, one at a time.")
+        int maxCost = read.View!.Limits.MaxRequestCost;
+        await RunAsync(call, () => preview.Step() && preview.Cost <= maxCost);
+        return preview.Cost <= maxCost ? (preview, null) : (null, new Problem(ProblemType.RangeTooLarge,
+            $"This revert would visit more than the {maxCost} keys that the setting requestCostMax allows. Revert longer prefixes, one at a time.")
         {
             IsOfThisNode = true,
         });

@@ -27,8 +27,8 @@ internal sealed class KvService(
     /// <summary>The node's memory budget for responses.</summary>
     public MemoryLimiter Responses => host.Budget.Responses;
 
-    /// <summary>The longest value that this node accepts now: its own limit or the cluster's, whichever is lower.</summary>
-    public int MaxValueBytes => Math.Min(settings.MaxValueBytes, View?.Limits.MaxValueBytes ?? int.MaxValue);
+    /// <summary>The longest value that the cluster accepts, as far as this node knows.</summary>
+    public int MaxValueBytes => View?.Limits.MaxValueBytes ?? HardLimits.MaxValueBytes;
 
     private Replica Replica => host.StartedReplica;
 
@@ -113,9 +113,15 @@ internal sealed class KvService(
     /// <summary>Proposes a revert, and waits for its outcome.</summary>
     /// <param name="seats">The cost in fair queuing, from the revert's preview.</param>
     /// <param name="putBytes">What the restored values add to the store, from the preview. The command's length does not tell.</param>
-    public ValueTask<ChangeOutcome> RevertAsync(ServiceCallContext call, RevertCommand command, long seats, long putBytes) => quota.HasRoomFor(putBytes)
-        ? ProposeAsync(call, command.Encode(), seats, ranges: 0, hasValues: true, ContinuationThread.ThreadPool)
-        : ValueTask.FromResult(RefuseWrite(RefusalReason.NodeQuota));
+    public ValueTask<ChangeOutcome> RevertAsync(ServiceCallContext call, RevertCommand command, long seats, long putBytes)
+    {
+        if (putBytes > 0 && quota.IsExceeded(putBytes))
+        {
+            return ValueTask.FromResult(RefuseWrite(RefusalReason.NodeQuota));
+        }
+
+        return ProposeAsync(call, command.Encode(), seats, ranges: 0, hasValues: true, ContinuationThread.ThreadPool);
+    }
 
     /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
     /// outcome.</summary>
@@ -219,9 +225,13 @@ internal sealed class KvService(
             return null;
         }
 
-        if (valueBytes <= settings.MaxValueBytes && OutcomeMapper.BeforeWrite(await Replica.ConfirmReadAsync(TimeoutMs)) is { } unsure)
+        if (valueBytes <= HardLimits.MaxValueBytes)
         {
-            return unsure;
+            RefusalReason unsure = await Replica.ConfirmReadAsync(TimeoutMs);
+            if (unsure != RefusalReason.None)
+            {
+                return OutcomeMapper.BeforeWrite(unsure);
+            }
         }
 
         return valueBytes <= MaxValueBytes ? null : ValueTooLong();
@@ -244,10 +254,13 @@ internal sealed class KvService(
     private Problem? Check<TCommand>(in TCommand command)
         where TCommand : IKvCommand, allows ref struct
     {
-        // Check only this node's own limits. The state machine checks the cluster-wide limits, because this node's copy of them may be stale.
-        return command.HasValidKeys
-            ? (command.ValueBytes <= settings.MaxValueBytes ? null : ValueTooLong())
-            : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
+        if (!command.HasValidKeys)
+        {
+            return new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
+        }
+
+        // The state machine checks the cluster's lower limit, because this node's copy of it may be stale.
+        return command.ValueBytes <= HardLimits.MaxValueBytes ? null : ValueTooLong();
     }
 
     /// <summary>Checks the cost of a write before it is proposed. Once it is in the log, every node must apply it, and all later writes wait.</summary>
@@ -255,12 +268,24 @@ internal sealed class KvService(
     private async ValueTask<Problem?> CheckCostAsync(ServiceCallContext call, ReadOnlyMemory<byte> command, int ranges)
     {
         // This node may be behind. Catch up before refusing a write, and before admitting one whose ranges multiply the keys that this node lacks.
-        return ranges == 1 && CheckCost(command) is null ? null : OutcomeMapper.BeforeWrite(await Replica.ConfirmReadAsync(
-            DeadlineOf(call), ContinuationThread.ThreadPool, call.WaitsForLeader)) ?? CheckCost(command);
+        if (ranges == 1 && CheckCost(command) is null)
+        {
+            return null;
+        }
+
+        RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call), ContinuationThread.ThreadPool, call.WaitsForLeader);
+        return OutcomeMapper.BeforeWrite(unsure) ?? CheckCost(command);
     }
 
-    private Problem? CheckCost(ReadOnlyMemory<byte> command) => EstimateCost(command) is not { Keys: var keys } ? OutcomeMapper.Loading()
-        : keys <= settings.MaxRequestCost ? null : OutcomeMapper.TooCostly(keys, settings.MaxRequestCost);
+    private Problem? CheckCost(ReadOnlyMemory<byte> command)
+    {
+        if (EstimateCost(command) is not { } cost || View?.Limits.MaxRequestCost is not { } maxCost)
+        {
+            return OutcomeMapper.Loading();
+        }
+
+        return cost.Keys <= maxCost ? null : OutcomeMapper.TooCostly(cost.Keys, maxCost);
+    }
 
     /// <param name="command">A transaction or a range delete.</param>
     /// <returns>The cost in this node's latest state; null while the node loads a snapshot.</returns>
@@ -389,12 +414,7 @@ internal sealed class KvService(
             : OutcomeMapper.OfRead(reason)!);
     }
 
-    private Problem ValueTooLong()
-    {
-        int max = MaxValueBytes;
-        string limit = max == settings.MaxValueBytes ? "--max-value-size of this node" : "the cluster's setting valueBytesMax";
-        return new Problem(ProblemType.ValueTooLarge, $"The value is longer than {max} bytes ({limit}).");
-    }
+    private Problem ValueTooLong() => new(ProblemType.ValueTooLarge, $"The value is longer than {MaxValueBytes} bytes (the cluster's setting valueBytesMax).");
 
     private ReadOutcome TakeView(in ServiceCallContext call, in ReadConstraints constraints)
     {

@@ -13,18 +13,12 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
     /// <summary>The pause after an attempt to make the store read-only, in milliseconds. Without a leader, an attempt fails at once.</summary>
     private const int RetryMs = 100;
 
-    private readonly LogThrottle _compactions = new(intervalMs: 3_600_000);
-
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
     /// <summary>True if the store's size on this node plus <c>moreBytes</c> exceeds the quota. A read replica always returns false, because its quota must not
     /// make the cluster read-only.</summary>
-    public bool IsExceeded(long moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes
-        && !host.IsReadReplica;
-
-    /// <summary>True if more bytes fit into the quota, once the history that this node may drop is gone.</summary>
-    public bool HasRoomFor(long moreBytes) => moreBytes == 0 || !IsExceeded(moreBytes)
-        || (host.Replica?.View is { } view && view.Table<QuotasView>().All.Count > 0 && view.LiveBytes + moreBytes <= settings.QuotaBytes);
+    public bool IsExceeded(long moreBytes) =>
+        settings.QuotaBytes > 0 && host.Replica?.View is { } view && SizeOf(view) + moreBytes > settings.QuotaBytes && !host.IsReadReplica;
 
     /// <summary>Rechecks <see cref="IsExceeded"/> on the newest state, in case keys were just deleted. If the store is full, makes it read-only.</summary>
     /// <returns>True if this node must reject the write. False if the write should be proposed, because it may fit in the quota or because the store is already
@@ -38,25 +32,8 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
             return false;
         }
 
-        // Tenants cannot compact, so their history must not stop the cluster. Without tenants, history fills the quota as in etcd, whose runbooks expect that.
-        bool hasTenants = view.Table<QuotasView>().All.Count > 0;
-        if (hasTenants && view.LiveBytes + moreBytes <= settings.QuotaBytes)
-        {
-            if (!view.HasBacklog)
-            {
-                if (_compactions.TryPass(host.Clock.NowMs, out _))
-                {
-                    NodeLog.HistoryEvicted(log, view.MiddleRevision, view.AppliedIndex);
-                }
-
-                await replica.WriteAsync(GuardedCommand.Encode(Caller.Cluster.Account, CompactCommand.Encode(view.MiddleRevision)), DeadlineMs);
-            }
-
-            return false;
-        }
-
         // A single oversized value must not make the whole cluster read-only.
-        if (!new QuotaUsage(hasTenants ? view.LiveBytes : view.UsedBytes, settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
+        if (!new QuotaUsage(SizeOf(view), settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
         {
             return true;
         }
@@ -79,4 +56,8 @@ internal sealed class NodeQuota(ReplicaHost host, ServerSettings settings, ILogg
 
         bool MustEnforce() => IsExceeded(moreBytes: 0) && replica.View is { Limits.IsReadOnly: false };
     }
+
+    /// <summary>Tenants cannot compact, so their history must not stop the cluster: the leader drops it instead. Without tenants, history fills the quota as
+    /// in etcd, whose runbooks expect that.</summary>
+    private static long SizeOf(KvView view) => view.Table<QuotasView>().All.Count > 0 ? view.LiveBytes : view.UsedBytes;
 }

@@ -85,6 +85,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
     /// <summary>Pins the changes after <see cref="Seen"/>, so that compaction cannot drop them before the hub has delivered them.</summary>
     private KvReader? _unseen;
+    private TaskCompletionSource? _nextDispatch;
     private long _seen;
     private long _revisionLead;
     private int _watches;
@@ -112,6 +113,16 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <summary>The store's revision minus its applied log index. An ordinary log entry adds at most one revision, so only a revision bump can make the
     /// revision grow faster than the log index.</summary>
     public static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
+
+    /// <summary>Completes the next time that <see cref="Seen"/> may have advanced, if any watch is open.</summary>
+    public Task NextDispatchAsync()
+    {
+        lock (_gate)
+        {
+            _nextDispatch ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            return _nextDispatch.Task;
+        }
+    }
 
     /// <summary>Adds a watch.</summary>
     /// <param name="query">The keys and filters of the watch.</param>
@@ -212,6 +223,8 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
             _unseen?.Dispose();
             _unseen = reader?.View.OpenReader(ReaderKind.Node);
             CheckStall(replica.Status, replica.ApplyTimeUs);
+            _nextDispatch?.SetResult();
+            _nextDispatch = null;
             return _isFollowing;
         }
     }
@@ -228,7 +241,12 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
         long allowedMs = maxStalenessMs * (applyTimeUs > _checkedApplyTimeUs ? ApplyingFactor : 1);
         _checkedApplyTimeUs = applyTimeUs;
         bool isFresh = status.Divergence is null && status.FreshAsOfMs >= 0 && nowMs - status.FreshAsOfMs <= allowedMs;
-        WatchStallReason now = isFresh ? WatchStallReason.None : status.Leader.IsNone ? WatchStallReason.NoLeader : WatchStallReason.Behind;
+        WatchStallReason now = WatchStallReason.None;
+        if (!isFresh)
+        {
+            now = status.Leader.IsNone ? WatchStallReason.NoLeader : WatchStallReason.Behind;
+        }
+
         _stall = now == _suspected ? now : WatchStallReason.None;
         _suspected = now;
         if (_stall != WatchStallReason.None)

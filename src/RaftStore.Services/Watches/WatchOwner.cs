@@ -8,7 +8,7 @@ namespace RaftStore.Services.Watches;
 
 /// <summary>What all watches of one request have in common. A request may have tens of thousands, so they do not each keep a copy.</summary>
 /// <param name="caller">The caller. A watch ends if the caller loses permission to read its keys.</param>
-internal sealed class WatchOwner(ReplicaHost host, WatchHub hub, FairQueuing fairness, SharedTimers timers, Caller caller)
+internal sealed class WatchOwner(ReplicaHost host, WatchHub hub, FairQueuing fairness, Caller caller)
 {
     public ReplicaHost Host => host;
 
@@ -16,8 +16,6 @@ internal sealed class WatchOwner(ReplicaHost host, WatchHub hub, FairQueuing fai
 
     /// <summary>Schedules reads from history.</summary>
     public FairQueuing Fairness => fairness;
-
-    public SharedTimers Timers => timers;
 
     public Caller Caller => caller;
 

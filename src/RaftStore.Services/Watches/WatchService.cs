@@ -16,7 +16,6 @@ internal sealed partial class WatchService(
     private const int WatchBytes = 2 << 10;
 
     private readonly WatchHub _hub = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
-    private readonly SharedTimers _timers = new(host.Time);
     private readonly ILogger _log = loggers.CreateLogger("RaftStore.Http");
     private readonly LogThrottle _warnings = new(intervalMs: 10_000);
 
@@ -28,7 +27,7 @@ internal sealed partial class WatchService(
         host.Time, settings.EtcdProgressMs, () => host.Replica?.View is { } view ? (_hub.Seen, view.MiddleRevision, view.ChangeCount) : default));
 
     /// <summary>Creates the owner for the watches of one request.</summary>
-    public WatchOwner NewOwner(in Caller caller) => new(host, _hub, fairness, _timers, caller);
+    public WatchOwner NewOwner(in Caller caller) => new(host, _hub, fairness, caller);
 
     /// <summary>Begins a watch.</summary>
     /// <param name="after">The watch reports the changes after this revision. If null, the watch starts at the cluster's current revision.</param>

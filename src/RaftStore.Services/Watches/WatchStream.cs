@@ -7,7 +7,7 @@ using RaftStore.Services.Fairness;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>The reader of a <see cref="WatchStream"/> that does not wait for changes itself.</summary>
+/// <summary>The reader of a <see cref="WatchStream"/>.</summary>
 internal interface IWatchListener
 {
     /// <summary>Asks the reader to read again soon. Called on any thread and under locks, so it must neither block nor read.</summary>
@@ -16,13 +16,9 @@ internal interface IWatchListener
 
 /// <summary>A stream of changes for one watch, independent of the API that opened it. Returns each change to the watched keys once, in order. Only one caller
 /// may use the stream at a time, and the stream must be disposed of.</summary>
-/// <remarks>A caller either waits in <see cref="ReadAsync"/>, or sets a <see cref="Listener"/> and reads once, and again whenever it is woken. An idle stream
-/// with a listener has no task and no timer.</remarks>
+/// <remarks>The caller sets a <see cref="Listener"/> and reads once, and again whenever it is woken. An idle stream has no task and no timer.</remarks>
 internal sealed class WatchStream : IDisposable
 {
-    /// <summary>An idle watch keeps a list for at most this many messages. Otherwise one burst would leave every watch with a long, empty list.</summary>
-    private const int MaxIdleCapacity = 16;
-
     private readonly WatchGroup _group;
     private readonly IDisposable _watchPermit;
     private readonly MemoryLimiter.Permit _idlePermit;
@@ -30,11 +26,9 @@ internal sealed class WatchStream : IDisposable
     private readonly int _stallsAtStart;
     private long _revisionLead;
     private bool _isInFuture;
-    private TaskCompletionSource? _woken;
     private AuthView _rules;
     private long _handled;
     private long _quietUpTo;
-    private bool _isCancelled;
 
     // The permit reserves memory for messages that the caller still holds or is about to receive.
     private MemoryLimiter.Permit? _permit;
@@ -108,48 +102,6 @@ internal sealed class WatchStream : IDisposable
 
     private MemoryLimiter Memory => ReadsHistory ? Host.Budget.Watches : Host.Budget.Responses;
 
-    /// <summary>Waits for changes. The messages count against the memory budget until the next call, so the caller must have dropped them by then.</summary>
-    /// <param name="into">An empty list that receives the messages. No messages are added if the wait times out, or if the watch has ended
-    /// (<see cref="ResumeAt"/>, <see cref="IsStalled"/>).</param>
-    /// <param name="timeout">How long to wait. The wait may end a sixteenth earlier; see <see cref="SharedTimers"/>.</param>
-    /// <exception cref="AccessDeniedException">The caller has lost permission to read the watched keys.</exception>
-    public async ValueTask ReadAsync(List<WatchMessage> into, TimeSpan timeout, CancellationToken cancellationToken)
-    {
-        long waitsUntilMs = Host.Clock.NowMs + (long)timeout.TotalMilliseconds;
-        CancellationToken timedOut = Owner.Timers.After(timeout);
-        ReleaseMessages();
-        if (into is { Count: 0, Capacity: > MaxIdleCapacity })
-        {
-            into.Capacity = 0;
-        }
-
-        while (true)
-        {
-            // Create the signal before reading, so that no change after the read is missed.
-            TaskCompletionSource woken = new(TaskCreationOptions.RunContinuationsAsynchronously);
-            Interlocked.Exchange(ref _woken, woken);
-            await CatchUpAsync(into, TimeSpan.FromMilliseconds(Math.Max(0, waitsUntilMs - Host.Clock.NowMs)), cancellationToken);
-            if (into.Count > 0 || ResumeAt > 0)
-            {
-                return;
-            }
-
-            if (Volatile.Read(ref _isCancelled) || cancellationToken.IsCancellationRequested)
-            {
-                throw new OperationCanceledException(cancellationToken);
-            }
-
-            if (timedOut.IsCancellationRequested || IsStalled)
-            {
-                return;
-            }
-
-            using CancellationTokenRegistration timingOut = timedOut.UnsafeRegister(Signal, this);
-            using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Signal, this);
-            await woken.Task;
-        }
-    }
-
     /// <summary>Reads the new changes, if there are any, without waiting. If it adds messages, call <see cref="ReleaseMessages"/> before the next
     /// read.</summary>
     /// <param name="into">An empty list that receives the messages.</param>
@@ -204,14 +156,7 @@ internal sealed class WatchStream : IDisposable
     public void Wake(long quietUpTo)
     {
         Volatile.Write(ref _quietUpTo, quietUpTo);
-        Signal(this);
-    }
-
-    /// <summary>Cancels the current wait and all later waits. This method saves callers from creating a linked cancellation token. Thread-safe.</summary>
-    public void Cancel()
-    {
-        Interlocked.Exchange(ref _isCancelled, true);
-        Signal(this);
+        Listener?.Wake();
     }
 
     /// <summary>True if the caller has handled every change up to this revision; see <see cref="ReleaseMessages"/>. Thread-safe.</summary>
@@ -230,11 +175,10 @@ internal sealed class WatchStream : IDisposable
         _idlePermit.Dispose();
     }
 
-    private static void Signal(object? state)
+    private async Task WakeLaterAsync()
     {
-        WatchStream watch = (WatchStream)state!;
-        watch.Listener?.Wake();
-        Volatile.Read(ref watch._woken)?.TrySetResult();
+        await Host.DelayAsync(WatchHub.RetryMs);
+        Listener?.Wake();
     }
 
     private ScanTimeSlice YieldIfBehind() => ReadsHistory ? Owner.Fairness.NextTimeSlice(Owner.Caller) : default;
@@ -249,11 +193,11 @@ internal sealed class WatchStream : IDisposable
 
         if (next == NextRead.Now)
         {
-            Signal(this);
+            Listener?.Wake();
         }
         else if (next == NextRead.AfterPause)
         {
-            Owner.Timers.After(TimeSpan.FromMilliseconds(WatchHub.RetryMs)).UnsafeRegister(Signal, this);
+            _ = WakeLaterAsync();
         }
     }
 

@@ -29,8 +29,7 @@ public sealed class SnapshotFileReader : IDisposable
     /// <param name="cluster">The cluster that the snapshot must belong to; null for a backup, which may belong to any.</param>
     /// <param name="onClose">Called once, when the file is closed.</param>
     /// <param name="onVerified">Called after the whole file has been read and its checksums match.</param>
-    /// <param name="finalBytes">The length that a growing file will have; its trailer is checked after the last block. Null for a complete file.</param>
-    internal SnapshotFileReader(IReadableFile file, string path, ClusterId? cluster, Action? onClose = null, Action? onVerified = null, long? finalBytes = null)
+    internal SnapshotFileReader(IReadableFile file, string path, ClusterId? cluster, Action? onClose = null, Action? onVerified = null)
     {
         _hash = cluster is null ? IncrementalHash.CreateHash(HashAlgorithmName.SHA256) : null;
         _file = file;
@@ -39,16 +38,12 @@ public sealed class SnapshotFileReader : IDisposable
         _onVerified = onVerified;
         try
         {
-            (long start, long end) = finalBytes is { } length ? (0, length) : EmbeddedSnapshot.Find(file);
+            (long start, long end) = EmbeddedSnapshot.Find(file);
             Metadata = SnapshotFormat.ReadHeader(file, start, path, cluster, out ClusterId found, out int headerBytes, out _chain);
             Cluster = found;
             _offset = _headerEnd = start + headerBytes;
             _trailerStart = end - SnapshotFormat.TrailerBytes;
-            if (finalBytes is null)
-            {
-                _ = SnapshotFormat.ReadTrailer(file, end, path, _headerEnd, stackalloc byte[SnapshotFormat.HashBytes]);
-            }
-
+            _ = SnapshotFormat.ReadTrailer(file, end, path, _headerEnd, stackalloc byte[SnapshotFormat.HashBytes]);
             HashHeader(start, headerBytes);
         }
         catch
@@ -70,9 +65,6 @@ public sealed class SnapshotFileReader : IDisposable
     /// <exception cref="DataDirectoryException">The file's header or trailer is damaged.</exception>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
     public static SnapshotFileReader OpenBackup(IReadableFile file, string path) => new(file, path, cluster: null);
-
-    /// <summary>True if the next block lies within the first <paramref name="heldBytes"/> of a growing file, whatever the block's length.</summary>
-    public bool CanReadBlock(long heldBytes) => heldBytes - _offset >= SnapshotFormat.BlockHeaderBytes + SnapshotFormat.MaxBlockBytes;
 
     /// <summary>Reads and verifies the next block of content. At the end, verifies the file's trailer and returns an empty block. The returned memory is
     /// valid until the next call of any method.</summary>

@@ -169,10 +169,10 @@ public sealed class SnapshotStore
     /// received again.</exception>
     public SnapshotFileReader OpenReceived(SnapshotMetadata metadata)
     {
-        _ = CompletedReceiver(metadata);
+        SnapshotReceiver receiver = CompletedReceiver(metadata);
         try
         {
-            return OpenReceiving(metadata);
+            return OpenReceived(metadata, receiver);
         }
         catch
         {
@@ -181,16 +181,10 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>Like <see cref="OpenReceived"/>, but the file may still be growing: see <see cref="SnapshotFileReader.CanReadBlock"/>. If the file is dropped
-    /// meanwhile, the reader cannot verify its successor.</summary>
-    /// <exception cref="DataDirectoryException">The file's header is incomplete or damaged, or it is not the expected snapshot. The file is kept.</exception>
-    public SnapshotFileReader OpenReceiving(SnapshotMetadata metadata)
+    private SnapshotFileReader OpenReceived(SnapshotMetadata metadata, SnapshotReceiver receiver)
     {
-        Invariant.Check(_receiver?.IsFor(metadata) == true, $"snapshot {metadata.LastIncluded} is not being received");
-        SnapshotReceiver receiver = _receiver!;
         string path = PathOf(SnapshotReceiver.Name);
-        SnapshotFileReader reader = new(_files.Open(path, FileOpenMode.Read), path, _cluster, onClose: null, onVerified: () => receiver.IsVerified = true,
-            finalBytes: receiver.HeldBytes < metadata.LengthBytes ? metadata.LengthBytes : null);
+        SnapshotFileReader reader = new(_files.Open(path, FileOpenMode.Read), path, _cluster, onClose: null, onVerified: () => receiver.IsVerified = true);
         if (SnapshotFormat.EncodeHeader(_cluster, reader.Metadata).AsSpan().SequenceEqual(SnapshotFormat.EncodeHeader(_cluster, metadata)))
         {
             return reader;

@@ -60,18 +60,6 @@ public sealed class LogWriter
         _isPreallocating = _wantsSpare = log.WantsSpare;
     }
 
-    /// <summary>True if <see cref="RunOnce"/> would also purge the log or create a spare segment.</summary>
-    public bool HasHousekeeping
-    {
-        get
-        {
-            lock (_gate)
-            {
-                return HasHousekeepingLocked;
-            }
-        }
-    }
-
     /// <summary>Reads the log while it is being written.</summary>
     public LogReader Reader => _log.Reader;
 

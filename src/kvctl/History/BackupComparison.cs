@@ -35,24 +35,15 @@ internal sealed class BackupComparison
         RaftStoreClient client, byte[] prefix, IReadOnlyList<StoreEntry> backup, CancellationToken cancellationToken)
     {
         BackupComparison comparison = new();
-        int next = 0;
-        await foreach (ListPage page in client.ListPagesAsync(KeyRange.Prefix(prefix), options: null, cancellationToken))
+        IAsyncEnumerable<StoreEntry> stored = client.ListPagesAsync(KeyRange.Prefix(prefix), options: null, cancellationToken).SelectMany(page =>
         {
             comparison.Revision = page.Revision;
-            foreach (StoreEntry current in page.Entries)
-            {
-                while (next < backup.Count && backup[next].Key < current.Key)
-                {
-                    comparison.Add(current: null, backup[next++]);
-                }
-
-                comparison.Add(current, next < backup.Count && backup[next].Key == current.Key ? backup[next++] : null);
-            }
-        }
-
-        while (next < backup.Count)
+            return page.Entries;
+        });
+        await foreach ((StoreEntry? old, StoreEntry? current) in
+            StoreKeyComparison.PairAsync(backup.ToAsyncEnumerable(), stored, (one, other) => one.Key.CompareTo(other.Key), cancellationToken))
         {
-            comparison.Add(current: null, backup[next++]);
+            comparison.Add(current, old);
         }
 
         return comparison;
@@ -68,10 +59,12 @@ internal sealed class BackupComparison
     {
         if (current is { Lease: 0 })
         {
-            (PermanentKeys, LastPut) = (PermanentKeys + 1, Math.Max(LastPut, current.ModRevision));
+            PermanentKeys++;
+            LastPut = Math.Max(LastPut, current.ModRevision);
         }
 
-        (ByteSequence key, bool hasLease) = ((current ?? old)!.Key, current is { Lease: not 0 } || old is { Lease: not 0 });
+        ByteSequence key = (current ?? old)!.Key;
+        bool hasLease = current is { Lease: not 0 } || old is { Lease: not 0 };
         bool differs = current is null || old is null || current.Value != old.Value || current.Lease != old.Lease;
         if (differs && !hasLease)
         {

@@ -15,13 +15,10 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
     /// <summary>How often a step is sent if only keys with a lease make its conditions fail.</summary>
     private const int MaxAttempts = 10;
 
-    private const long ProgressPeriodMs = 2000;
-
     private readonly RevertSteps _writer = new(session);
     private List<StoreEntry> _backup = [];
     private BackupComparison _previewed = new();
     private List<int> _steps = [];
-    private int _done;
 
     /// <inheritdoc/>
     public RevertResult Preview { get; private set; } = null!;
@@ -31,8 +28,6 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
 
     /// <summary>True once a write may have been sent.</summary>
     public bool HasBegun { get; private set; }
-
-    private string Progress => $"{_done} of {TextFormat.Count(_previewed.Changes.Count, "change")}";
 
     public void Dispose() => _writer.Dispose();
 
@@ -90,16 +85,17 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
     /// <inheritdoc/>
     public async Task<RevertResult> ApplyAsync(CancellationToken cancellationToken)
     {
+        BatchWriter batches = new(session, _previewed.Changes.Count);
         long? revision;
         try
         {
-            revision = await WriteAsync(cancellationToken);
+            revision = await WriteAsync(batches, cancellationToken);
         }
         finally
         {
-            if (_done > 0 && _done < _previewed.Changes.Count)
+            if (batches.Done > 0 && batches.Done < _previewed.Changes.Count)
             {
-                session.Note($"stopped after {Progress}, for the following reason. Run the same command again to revert the rest");
+                session.Note($"stopped after {batches.Progress}, for the following reason. Run the same command again to revert the rest");
             }
         }
 
@@ -165,7 +161,7 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
     }
 
     /// <returns>The last step's revision; null if the prefix has changed.</returns>
-    private async Task<long?> WriteAsync(CancellationToken cancellationToken)
+    private async Task<long?> WriteAsync(BatchWriter batches, CancellationToken cancellationToken)
     {
         // The conditions of a step cover only its own keys. This covers the whole prefix, for as long as the user took to answer.
         BackupComparison now = await BackupComparison.ReadAsync(session.Client, prefix, _backup, cancellationToken);
@@ -174,36 +170,37 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
             return null;
         }
 
-        (long? revision, long nextProgressMs) = (null, Environment.TickCount64 + ProgressPeriodMs);
+        long? revision = null;
         HasBegun = true;
         foreach (int count in _steps)
         {
-            for (int attempt = 1; (revision = await _writer.CommitAsync(Next(count), now.Revision, cancellationToken)) is null; attempt++)
+            int done = (int)batches.Done;
+            for (int attempt = 1; ; attempt++)
             {
+                List<PlannedChange> step = now.Changes.GetRange(now.Changes.Count - (_previewed.Changes.Count - done), count);
+                revision = await _writer.CommitAsync(batches, step, now.Revision, cancellationToken);
+                if (revision is not null)
+                {
+                    break;
+                }
+
                 now = await BackupComparison.ReadAsync(session.Client, prefix, _backup, cancellationToken);
-                if (now.IsRestOf(_previewed, _done + count))
+                if (now.IsRestOf(_previewed, done + count))
                 {
                     // The step was applied, but its response was lost.
                     revision = now.LastPut > _previewed.Revision ? now.LastPut : now.Revision;
                     break;
                 }
 
-                if (attempt == MaxAttempts || !now.IsRestOf(_previewed, _done))
+                if (attempt == MaxAttempts || !now.IsRestOf(_previewed, done))
                 {
                     return null;
                 }
             }
 
-            _done += count;
-            if (!session.IsJson && _steps.Count > 1 && Environment.TickCount64 >= nextProgressMs)
-            {
-                session.Note($"applied {Progress} so far");
-                nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
-            }
+            batches.Advance(count);
         }
 
         return revision;
-
-        List<PlannedChange> Next(int count) => now.Changes.GetRange(now.Changes.Count - (_previewed.Changes.Count - _done), count);
     }
 }

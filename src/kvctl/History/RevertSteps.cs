@@ -40,7 +40,8 @@ internal sealed class RevertSteps(Session session) : IDisposable
         for (long maxBytes = Math.Min(MaxStepBytes, BytesOf(changes)); mayNest && maxBytes > 0; maxBytes = maxBytes > MinStepBytes ? maxBytes / 2 : 0)
         {
             List<List<PlannedChange>> steps = Split(changes, maxBytes);
-            (List<PlannedChange> longest, List<PlannedChange> largest) = (steps.MaxBy(step => step.Count)!, steps.MaxBy(BytesOf)!);
+            List<PlannedChange> longest = steps.MaxBy(step => step.Count)!;
+            List<PlannedChange> largest = steps.MaxBy(BytesOf)!;
             try
             {
                 foreach (List<PlannedChange> step in new[] { longest, largest }.Distinct().Where(step => !ToImport(step).IsAtomic))
@@ -64,25 +65,19 @@ internal sealed class RevertSteps(Session session) : IDisposable
     /// <param name="revision">The revision of the comparison.</param>
     /// <returns>The new revision; null if a condition failed. An earlier attempt of this call may be the cause.</returns>
     /// <exception cref="EtcdException">A large step failed.</exception>
-    public async Task<long?> CommitAsync(List<PlannedChange> step, long revision, CancellationToken cancellationToken)
+    public async Task<long?> CommitAsync(BatchWriter writer, List<PlannedChange> step, long revision, CancellationToken cancellationToken)
     {
-        if (!ToImport(step).IsAtomic)
+        if (ToImport(step).IsAtomic)
         {
-            List<RequestOp> operations = step.ConvertAll(planned => planned.Change.Value is { } value
-                ? new RequestOp { RequestPut = new PutRequest { Key = planned.Change.Key, Value = value } }
-                : new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = planned.Change.Key } });
-            TxnRequest request = new() { Compare = [.. Conditions(step, revision)], Success = MirrorDestination.Nest(operations) };
-            return await _etcd.CallAsync(EtcdMethods.Txn, request, cancellationToken) is { Succeeded: true } response ? response.Header!.Revision : null;
+            return await writer.CommitAsync(step.ConvertAll(planned => planned.Change), mustBeUnchanged: true, cancellationToken);
         }
 
-        TxnBuilder transaction = session.Client.Txn().WithIdempotencyKey($"revert-{Guid.NewGuid():n}");
-        foreach ((ImportChange change, _) in step)
-        {
-            transaction.IfRevision(change.Key, change.Before?.ModRevision ?? 0);
-            _ = change.Value is { } value ? transaction.Put(change.Key, value) : transaction.Delete(change.Key);
-        }
-
-        return await transaction.CommitAsync(cancellationToken) is { Succeeded: true } result ? result.Revision : null;
+        List<RequestOp> operations = step.ConvertAll(planned => planned.Change.Value is { } value
+            ? new RequestOp { RequestPut = new PutRequest { Key = planned.Change.Key, Value = value } }
+            : new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = planned.Change.Key } });
+        TxnRequest request = new() { Compare = [.. Conditions(step, revision)], Success = MirrorDestination.Nest(operations) };
+        TxnResponse response = await _etcd.CallAsync(EtcdMethods.Txn, request, cancellationToken);
+        return response.Succeeded ? response.Header!.Revision : null;
     }
 
     /// <summary>The same changes as an import.</summary>
@@ -98,7 +93,8 @@ internal sealed class RevertSteps(Session session) : IDisposable
 
     private static List<List<PlannedChange>> Split(List<PlannedChange> changes, long maxBytes)
     {
-        (List<List<PlannedChange>> steps, long freeBytes) = ([], 0);
+        List<List<PlannedChange>> steps = [];
+        long freeBytes = 0;
         foreach (PlannedChange planned in changes)
         {
             if (BytesOf(planned.Change) > freeBytes)

@@ -16,7 +16,7 @@ internal static class DelCommand
         var prefix = new Option<string?>(
             "--prefix")
         {
-            Description = "Delete every key with this prefix, in one revision. More keys than the setting rangeKeysMax allows are deleted in batches.",
+            Description = "Delete every key with this prefix, in one revision. More keys than the setting requestCostMax allows are deleted in batches.",
             HelpName = "P"
         };
         var command = new Command("del", "Deletes a key, or every key with a prefix. Exits with 1 if there was nothing to delete.") { key, prefix };

@@ -44,55 +44,95 @@ internal static class FileImportCommand
             return ExitCode.Ok;
         }
 
-        ImportWriter writer = new(session, plan, file.Prefix);
-        if (!await writer.WriteAsync(cancellationToken))
+        (bool isComplete, long? revision) = await WriteAsync(session, plan, file.Prefix, cancellationToken);
+        if (!isComplete)
         {
             return ExitCode.ConditionFailed;
         }
 
         session.Print(session.IsJson
-            ? Json.Line(new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, writer.Revision), MigrationJson.Default.ImportOutput)
-            : $"imported {Summarize(plan, "deleted")}{(plan.Unchanged is null || writer.Revision is null ? "" : $", revision {writer.Revision}")}\n");
+            ? Json.Line(new(plan.Puts, plan.Deletes, plan.Unchanged, plan.IsAtomic, revision), MigrationJson.Default.ImportOutput)
+            : $"imported {Summarize(plan, "deleted")}{(plan.Unchanged is null || revision is null ? "" : $", revision {revision}")}\n");
         return ExitCode.Ok;
+    }
+
+    /// <summary>Applies the changes. If they need several transactions, it says so, and says how to undo them.</summary>
+    /// <param name="prefix">A prefix of all changed keys.</param>
+    /// <returns>False if a key to delete has got a lease since the comparison; and the last revision that the import made, if any.</returns>
+    private static async Task<(bool IsComplete, long? Revision)> WriteAsync(
+        Session session, ImportPlan plan, byte[] prefix, CancellationToken cancellationToken)
+    {
+        if (!plan.IsAtomic)
+        {
+            session.Note($"this import is not atomic, so readers will see it in parts: {ImportPlan.Limits}");
+        }
+
+        BatchWriter writer = new(session, plan.Puts + plan.Deletes);
+        long? revision = null;
+        try
+        {
+            foreach (List<ImportChange> batch in plan.Batches)
+            {
+                revision = await writer.CommitAsync(batch, mustBeUnchanged: false, cancellationToken);
+                if (revision is null)
+                {
+                    session.Note($"stopped after {writer.Progress}, because a key to prune has just got a lease. Run the same command again");
+                    return (false, null);
+                }
+
+                if (writer.Done == 0 && !plan.IsAtomic)
+                {
+                    string scope = prefix is [] ? "every other later change in the whole store" : "the prefix's later changes";
+                    session.Note($"to undo it and {scope}, run: kvctl revert {TextFormat.ShellWord(Encoding.UTF8.GetString(prefix))} --to {revision - 1}");
+                }
+
+                writer.Advance(batch.Count);
+            }
+        }
+        catch (Exception e) when (!plan.IsAtomic && e is RaftStoreException or OperationCanceledException or UsageException)
+        {
+            string advice = e is RaftStoreException { IsTransient: false } or UsageException ? "correct it, and then run" : "run";
+            session.Note($"stopped after {writer.Progress}, for the following reason; {advice} the same command again to import the rest");
+            throw;
+        }
+
+        return (true, revision);
     }
 
     /// <summary>Finds the changes that make the store match the file. If the file has a key twice, its last value counts.</summary>
     private static async Task<ImportPlan> CompareAsync(Session session, ImportFile file, FileImportOptions options, CancellationToken cancellationToken)
     {
-        Dictionary<ByteSequence, ImportChange> puts = [];
-        foreach (ImportChange put in file.Puts)
-        {
-            puts[put.Key] = put;
-        }
-
+        IAsyncEnumerable<ImportChange> wanted = file.Puts.Reverse().DistinctBy(put => put.Key).OrderBy(put => put.Key).ToAsyncEnumerable();
         KeyRange range = options.Prunes ? KeyRange.Prefix(file.Prefix) : file.FindBounds();
+        IAsyncEnumerable<StoreEntry> entries = session.Client.ListPagesAsync(range, options: null, cancellationToken).SelectMany(page => page.Entries);
+        List<ImportChange> puts = [];
         List<ImportChange> deletes = [];
-        (long unchanged, long leased, long detached) = (0, 0, 0);
-        await foreach (StoreEntry stored in session.Client.ListPagesAsync(range, options: null, cancellationToken).SelectMany(page => page.Entries))
+        long unchanged = 0;
+        long leased = 0;
+        long detached = 0;
+        await foreach ((ImportChange? put, StoreEntry? stored) in
+            StoreKeyComparison.PairAsync(wanted, entries, (one, other) => one.Key.CompareTo(other.Key), cancellationToken))
         {
             StoreEntry? before = options.IsDryRun ? stored : null;
-            if (puts.Remove(stored.Key, out ImportChange? put))
+            if (put is not null && stored?.Value.Span.SequenceEqual(put.Value) == true)
             {
-                if (stored.Value.Span.SequenceEqual(put.Value))
+                unchanged++;
+            }
+            else if (put is not null)
+            {
+                puts.Add(put with { Before = before });
+                if (stored is { Lease: not 0 } && ++detached <= LeasedKeysShown)
                 {
-                    unchanged++;
-                }
-                else
-                {
-                    puts[put.Key] = put with { Before = before };
-                    if (stored.Lease != 0 && ++detached <= LeasedKeysShown)
-                    {
-                        session.Note($"warning: '{TerminalEscaper.Line(stored.Key.Span)}' has a lease; the import makes it permanent");
-                    }
+                    session.Note($"warning: '{TerminalEscaper.Line(stored.Key.Span)}' has a lease; the import makes it permanent");
                 }
             }
-            else if (options.Prunes && stored.Lease == 0)
+            else if (options.Prunes && stored!.Lease == 0)
             {
                 deletes.Add(new(stored.Key, Value: null) { Before = before });
             }
             else if (options.Prunes && ++leased <= LeasedKeysShown)
             {
-                session.Note($"'{TerminalEscaper.Line(stored.Key.Span)}' has a lease, so it is not pruned");
+                session.Note($"'{TerminalEscaper.Line(stored!.Key.Span)}' has a lease, so it is not pruned");
             }
         }
 
@@ -102,7 +142,7 @@ internal static class FileImportCommand
         }
 
         // The deletes come last, so an import that stops halfway has not removed a renamed key before writing its new name.
-        return new([.. puts.Values.OrderBy(put => put.Key), .. deletes], puts.Count, deletes.Count, unchanged);
+        return new([.. puts, .. deletes], puts.Count, deletes.Count, unchanged);
     }
 
     /// <summary>Finds a key or a value that the cluster would refuse, so that the import does not stop halfway.</summary>

@@ -10,7 +10,7 @@ internal sealed record ImportChange(ByteSequence Key, byte[]? Value)
     /// <summary>An upper bound on the JSON that surrounds one operation and its comparison in a transaction, in bytes.</summary>
     private const int OverheadBytes = 128;
 
-    /// <summary>The entry that the change replaces. Only a dry run keeps it.</summary>
+    /// <summary>The entry that the change replaces. Only a dry run and a revert keep it.</summary>
     public StoreEntry? Before { get; init; }
 
     /// <summary>The size in a transaction, in bytes. A delete has its key twice, because it has a comparison.</summary>

@@ -9,23 +9,43 @@ internal static class StoreKeyComparison
     /// <summary>Pairs the keys of two stores, in key order.</summary>
     /// <param name="left">The first store's keys, sorted.</param>
     /// <param name="right">The second store's keys, sorted.</param>
-    public static async IAsyncEnumerable<ComparedKey> PairAsync(
-        IAsyncEnumerable<KeyValue> left, IAsyncEnumerable<KeyValue> right, [EnumeratorCancellation] CancellationToken cancellationToken)
+    public static IAsyncEnumerable<ComparedKey> PairAsync(
+        IAsyncEnumerable<KeyValue> left, IAsyncEnumerable<KeyValue> right, CancellationToken cancellationToken) =>
+        PairAsync(left, right, (one, other) => one.Key.Span.SequenceCompareTo(other.Key.Span), cancellationToken)
+            .Select(pair => new ComparedKey(pair.Left, pair.Right));
+
+    /// <summary>Pairs the items of two sorted sequences. An item that the other sequence lacks is paired with null.</summary>
+    /// <param name="compare">Compares the keys of two items.</param>
+    public static async IAsyncEnumerable<(TLeft? Left, TRight? Right)> PairAsync<TLeft, TRight>(
+        IAsyncEnumerable<TLeft> left, IAsyncEnumerable<TRight> right, Func<TLeft, TRight, int> compare,
+        [EnumeratorCancellation] CancellationToken cancellationToken)
+        where TLeft : class
+        where TRight : class
     {
-        await using IAsyncEnumerator<KeyValue> lefts = left.GetAsyncEnumerator(cancellationToken);
-        await using IAsyncEnumerator<KeyValue> others = right.GetAsyncEnumerator(cancellationToken);
-        KeyValue? one = await NextAsync(lefts);
-        KeyValue? other = await NextAsync(others);
-        while (one is not null || other is not null)
+        await using IAsyncEnumerator<TLeft> lefts = left.GetAsyncEnumerator(cancellationToken);
+        bool hasLeft = await lefts.MoveNextAsync();
+        await foreach (TRight other in right.WithCancellation(cancellationToken))
         {
-            int order = one is null ? 1 : other is null ? -1 : one.Key.Span.SequenceCompareTo(other.Key.Span);
-            yield return new ComparedKey(order <= 0 ? one : null, order >= 0 ? other : null);
-            one = order <= 0 ? await NextAsync(lefts) : one;
-            other = order >= 0 ? await NextAsync(others) : other;
+            while (hasLeft && compare(lefts.Current, other) < 0)
+            {
+                yield return (lefts.Current, null);
+                hasLeft = await lefts.MoveNextAsync();
+            }
+
+            bool isInBoth = hasLeft && compare(lefts.Current, other) == 0;
+            yield return (isInBoth ? lefts.Current : null, other);
+            if (isInBoth)
+            {
+                hasLeft = await lefts.MoveNextAsync();
+            }
+        }
+
+        while (hasLeft)
+        {
+            yield return (lefts.Current, null);
+            hasLeft = await lefts.MoveNextAsync();
         }
     }
-
-    private static async Task<KeyValue?> NextAsync(IAsyncEnumerator<KeyValue> items) => await items.MoveNextAsync() ? items.Current : null;
 }
 
 /// <summary>The same key in two stores. Left or Right is null if the corresponding store lacks the key.</summary>

@@ -135,19 +135,6 @@ public sealed class ApplyRegressionTests
         Assert.False(_store.Current.Table<LoginsView>().TryFind(1, out _));
     }
 
-    // Defect: the delete was refused in the middle of the transaction, which stopped every node.
-    [Fact]
-    public void Transaction_PutsIntoALimitedRangeAndDeletesIt_IsExecuted()
-    {
-        Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("rangeKeysMax")!, 1)]));
-        Apply(PutCommand.Encode("b"u8, "v"u8));
-        byte[][] operations = [PutCommand.Encode("c"u8, "v"u8), DeleteRangeCommand.Encode(Bytes.Range("a", null))];
-
-        KvResult result = Apply(CommandGenerators.EncodeTransaction([], [operations], []));
-
-        Assert.Equal((KvStatus.Done, 0L), (result.Status, _store.Current.KeyCount));
-    }
-
     private KvResult Apply(long account, ReadOnlyMemory<byte> command) => Apply(Guards.As(account, command.Span));
 
     private KvResult Apply(ReadOnlyMemory<byte> command) => new Step(command.ToArray()).ApplyTo(_store);

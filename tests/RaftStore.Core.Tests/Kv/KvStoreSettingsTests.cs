@@ -98,20 +98,6 @@ public sealed class KvStoreSettingsTests
         Assert.Equal(200, _store.Current.CompactedRevision);
     }
 
-    [Fact]
-    public void RangeDelete_AboveKeyLimit_DeletesNone()
-    {
-        Change(("rangeKeysMax", 2));
-        foreach (byte key in "abc"u8)
-        {
-            Apply(PutCommand.Encode([key], "x"u8));
-        }
-
-        Assert.Equal(KvStatus.RangeTooLarge, Apply(DeleteRangeCommand.Encode(Bytes.Range("a", "d"))).Status);
-        Assert.Equal(3, _store.Current.KeyCount);
-        Assert.Equal(2, Apply(DeleteRangeCommand.Encode(Bytes.Range("a", "c"))).Deleted);
-    }
-
     private KvResult Change(params (string Name, long Value)[] changes) =>
         Apply(SettingsCommand.Encode([.. changes.Select(change => new KvSettingChange(KvSetting.Find(change.Name)!, change.Value))]));
 

@@ -66,10 +66,10 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
                 Apply(store, state, 0, PutCommand.Encode(Bytes.Numbered("k", key), "value"u8));
             }
 
-            for (int part = 0; part < Keys; part += HardLimits.MaxRangeKeys)
+            for (int part = 0; part < Keys; part += 10_000)
             {
                 // The cost of ten thousand deletions is limited by their number, not by the slices tested here.
-                KeyRange range = Bytes.Range(Bytes.Numbered("k", part), Bytes.Numbered("k", part + HardLimits.MaxRangeKeys));
+                KeyRange range = Bytes.Range(Bytes.Numbered("k", part), Bytes.Numbered("k", part + 10_000));
                 store.Apply(++_index, 0, DeleteRangeCommand.Encode(range));
                 store.Publish();
             }

@@ -126,23 +126,6 @@ public sealed class KvStoreTests
     }
 
     [Fact]
-    public void DeleteRange_OneKeyTooMany_ChangesNothing()
-    {
-        Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("rangeKeysMax")!, HardLimits.MaxRangeKeys)]));
-        for (int i = 0; i <= HardLimits.MaxRangeKeys; i++)
-        {
-            _store.Apply(++_index, 0, PutCommand.Encode(Bytes.Numbered("k", i), []));
-        }
-
-        KvResult refused = Apply(DeleteRangeCommand.Encode(KeyRange.Prefix("k"u8.ToArray())));
-        Assert.Equal(new KvResult(KvStatus.RangeTooLarge, 10_002, 0, 0, null), refused);
-        Assert.Equal(10_001, _store.Current.KeyCount);
-        Apply(DeleteCommand.Encode(Bytes.Numbered("k", 7)));
-        Assert.Equal(new KvResult(KvStatus.Done, 10_004, 0, 10_000, null), Apply(DeleteRangeCommand.Encode(KeyRange.Prefix("k"u8.ToArray()))));
-        Assert.Equal(0, _store.Current.KeyCount);
-    }
-
-    [Fact]
     public void Quota_Reached_AllowsOnlyDeletes()
     {
         KvStore store = Bytes.Store(new KvLimits { QuotaBytes = 100 + (2 * KvLimits.VersionOverheadBytes), HistoryAgeMs = 0, MinHistoryRevisions = 0 });

@@ -22,7 +22,7 @@ public sealed class MemoryRulesTests : IDisposable
 
     [Fact]
     public void Limits_OfANewStore_AreUnset()
-        => Assert.Equal((KvLimits.None, KvLimits.None, KvLimits.None), (View.Limits.QuotaBytes, View.Limits.HistoryAgeMs, View.Limits.MaxRangeKeys));
+        => Assert.Equal((KvLimits.None, KvLimits.None), (View.Limits.QuotaBytes, View.Limits.HistoryAgeMs));
 
     [Fact]
     public void Quota_ConfiguredAndMemoryQuota_IsTheLowerOne()

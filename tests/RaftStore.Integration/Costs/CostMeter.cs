@@ -8,7 +8,7 @@ internal sealed record Trial(Scenario Scenario, Resource Resource, double Score,
 }
 
 /// <summary>Scores scenarios against a reference request on the same machine.</summary>
-/// <param name="costLimit">The <c>--request-cost-limit</c> of the node that runs them.</param>
+/// <param name="costLimit">The setting <c>requestCostMax</c> under which they run.</param>
 internal sealed class CostMeter(int costLimit) : IDisposable
 {
     /// <summary>A delete is the most work that the estimate counts as one key.</summary>
@@ -61,8 +61,8 @@ internal sealed class CostMeter(int costLimit) : IDisposable
         if (_cluster is null || _cluster.IsBloated)
         {
             _cluster?.Dispose();
-            _cluster = new MeteredCluster();
-            await _cluster.StartAsync(costLimit);
+            _cluster = new MeteredCluster(costLimit);
+            await _cluster.StartAsync();
         }
 
         try

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json;
 using System.Text.RegularExpressions;
 using Grpc.Core;
 using RaftStore.Etcd;
@@ -6,8 +7,8 @@ using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Integration.Costs;
 
-/// <summary>Two real nodes with users, which run scenarios. The second node has the lowest cost limit, so its refusals tell the estimates.</summary>
-internal sealed partial class MeteredCluster : IDisposable
+/// <summary>Two real nodes with users, which run scenarios. A request is first sent under the lowest cost limit, so that its refusal tells its estimate.</summary>
+internal sealed partial class MeteredCluster(int costLimit) : IDisposable
 {
     /// <summary>A put is sent each time a node has used this much CPU time, so that the puts add little to it however slow the machine is.</summary>
     private const double ProbeEveryMs = 10;
@@ -28,10 +29,9 @@ internal sealed partial class MeteredCluster : IDisposable
 
     public string Logs => _cluster.Logs;
 
-    public async Task StartAsync(int costLimit)
+    public async Task StartAsync()
     {
-        _cluster.Nodes[0].Start(["env", $"RAFTSTORE_REQUEST_COST_LIMIT={costLimit}"]);
-        _cluster.Nodes[1].Start(["env", "RAFTSTORE_REQUEST_COST_LIMIT=1"]);
+        _cluster.Nodes.ToList().ForEach(node => node.Start());
         await _cluster.AllReadyAsync();
         using AccountClient anonymous = new(_cluster.Nodes[0].ClientAddress, null);
         _roots = Connect(await anonymous.EnableAuthAsync());
@@ -52,10 +52,12 @@ internal sealed partial class MeteredCluster : IDisposable
         GeneratedRequest request = new(scenario, _store);
         using WatchStream watches = new(_tenants[0]);
         await watches.CreateAsync(scenario.Call == Call.Watch ? [] : request.Watches);
-        Usage usage = await MeasureAsync(scenario, request, watches, node: scenario.Call is Call.Txn or Call.Delete ? 1 : 0);
+        await SetLimitAsync(scenario.Call is Call.Txn or Call.Delete ? 1 : costLimit);
+        Usage usage = await MeasureAsync(scenario, request, watches);
+        await SetLimitAsync(costLimit);
         if (Estimate().Match(usage.Refusal ?? "") is { Success: true } refused)
         {
-            usage = await MeasureAsync(scenario, request, watches, node: 0);
+            usage = await MeasureAsync(scenario, request, watches);
             usage = usage with { Estimate = Estimate().IsMatch(usage.Refusal ?? "") ? 0 : long.Parse(refused.Groups[1].Value, CultureInfo.InvariantCulture) };
         }
 
@@ -69,10 +71,13 @@ internal sealed partial class MeteredCluster : IDisposable
         _cluster.Dispose();
     }
 
-    [GeneratedRegex(@"about (\d+) keys, but --request-cost-limit")]
+    [GeneratedRegex(@"about (\d+) keys, but the setting requestCostMax")]
     private static partial Regex Estimate();
 
-    private async Task<Usage> MeasureAsync(Scenario scenario, GeneratedRequest request, WatchStream watches, int node)
+    private Task<JsonElement> SetLimitAsync(int requestCostMax) =>
+        _roots[0].JsonAsync(HttpMethod.Patch, "/v1/cluster/settings", new { requestCostMax });
+
+    private async Task<Usage> MeasureAsync(Scenario scenario, GeneratedRequest request, WatchStream watches)
     {
         await CatchUpAsync();
         await QuietAsync();
@@ -90,7 +95,7 @@ internal sealed partial class MeteredCluster : IDisposable
 
         async Task<string?> WorkAsync()
         {
-            Task<string?> sent = RefusalOfAsync(request.SendAsync(_tenants[node], _roots[node], watches));
+            Task<string?> sent = RefusalOfAsync(request.SendAsync(_tenants[0], _roots[0], watches));
             if (scenario.Call == Call.Watch && await sent is { } refusal)
             {
                 return refusal;

@@ -208,7 +208,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
             (HttpMethod.Post, "/v1/revert?prefix=u/", """{"to":"0s"}"""),
             (HttpMethod.Post, "/v1/revision/bump", """{"above":5}"""),
             (HttpMethod.Patch, "/v1/cluster/settings", """{"keyBytesMax":65536}"""),
-            (HttpMethod.Patch, "/v1/cluster/settings", """{"quotaBytes":0,"rangeKeysMax":0,"historyAge":"none"}"""),
+            (HttpMethod.Patch, "/v1/cluster/settings", """{"quotaBytes":0,"historyAge":"none"}"""),
             (HttpMethod.Patch, "/v1/cluster/settings", """{"clientLeasesMax":1000,"historyPercent":30}"""),
             (HttpMethod.Put, "/v1/quotas?prefix=quota/", """{"maxBytes":1024}"""),
             (HttpMethod.Post, "/v3/auth/role/add", """{"name":"system:node 1"}"""),

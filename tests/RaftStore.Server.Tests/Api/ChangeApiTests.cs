@@ -19,7 +19,8 @@ public sealed class ChangeApiTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _server = await TestServer.StartReadyAsync(("request-cost-limit", "50"));
+        _server = await TestServer.StartReadyAsync();
+        await _server.SetAsync("requestCostMax", 50);
         await DoneAsync("PUT /v1/kv/before-auth", "1", user: null);
         await DoneAsync("PUT /v1/auth/roles/app",
             """{"permissions":[{"prefix":"app/","access":"read"},{"prefix":"app/own/","access":"write"}]}""", user: null);

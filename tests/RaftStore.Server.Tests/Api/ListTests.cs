@@ -207,13 +207,13 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
     public async Task DeleteRange_MoreThan10000Keys_IsOneRevision()
     {
         string prefix = OneNode.Key();
-        await PutManyAsync(Enumerable.Range(0, Kv.HardLimits.MaxRangeKeys + 1).Select(number => $"{prefix}{number:D5}"));
+        await PutManyAsync(Enumerable.Range(0, 10_001).Select(number => $"{prefix}{number:D5}"));
 
         JsonNode done = await OneNode.JsonAsync(await node.Client.DeleteAsync($"/v1/kv?prefix={prefix}"));
 
-        Assert.Equal(Kv.HardLimits.MaxRangeKeys + 1, (int)done["deleted"]!);
+        Assert.Equal(10_001, (int)done["deleted"]!);
         long before = (long)done["revision"]! - 1;
-        Assert.Equal(Kv.HardLimits.MaxRangeKeys + 1, (int)(await ListAsync($"prefix={prefix}&count_only=true&revision={before}"))["count"]!);
+        Assert.Equal(10_001, (int)(await ListAsync($"prefix={prefix}&count_only=true&revision={before}"))["count"]!);
         Assert.Equal(0, (int)(await ListAsync($"prefix={prefix}&count_only=true"))["count"]!);
     }
 

@@ -83,9 +83,8 @@ public sealed class OwnServerTests
     [Fact]
     public async Task Value_Of16MiB_RoundTripsIfAllowed()
     {
-        await using TestServer server = await TestServer.StartReadyAsync(("max-value-size", "16MiB"));
-        using StringContent settings = new("""{"valueBytesMax":16777216}""", Encoding.UTF8, "application/json");
-        Assert.True((await server.Client.PatchAsync("/v1/cluster/settings", settings)).IsSuccessStatusCode);
+        await using TestServer server = await TestServer.StartReadyAsync();
+        await server.SetAsync("valueBytesMax", 16 << 20);
         byte[] value = new byte[16 << 20];
         new Random(11).NextBytes(value);
 

@@ -25,8 +25,8 @@ public sealed class SettingsApiTests : IAsyncLifetime
     [Fact]
     public async Task Get_NewCluster_ShowsAllSettings()
     {
-        const string Fresh = """{"quotaBytes":704643072,"keyBytesMax":65536,"valueBytesMax":1572864,"rangeKeysMax":"""
-            + """0,"historyAge":"none","historyPercent":25,"historyRevisionsMin":1000,"readOnly":0,"clientLeasesMax":0}""";
+        const string Fresh = """{"quotaBytes":704643072,"keyBytesMax":65536,"valueBytesMax":1572864,"requestCostMax":"""
+            + """3000000,"historyAge":"none","historyPercent":25,"historyRevisionsMin":1000,"readOnly":0,"clientLeasesMax":0}""";
 
         Assert.Equal(Fresh, await _server.Client.GetStringAsync(Path));
         Assert.Equal(Fresh, await _server.Client.GetStringAsync(Path + "?consistency=stale"));
@@ -56,7 +56,7 @@ public sealed class SettingsApiTests : IAsyncLifetime
         await PutAsync("a", 1);
         (await _server.Client.PostAsync("/v1/compact", new StringContent("""{"revision":2}""", Encoding.UTF8, "application/json"))).EnsureSuccessStatusCode();
 
-        using HttpResponseMessage response = await PatchAsync("""{"rangeKeysMax":6000}""");
+        using HttpResponseMessage response = await PatchAsync("""{"requestCostMax":6000}""");
 
         Assert.Equal(HttpStatusCode.OK, response.StatusCode);
     }
@@ -108,7 +108,7 @@ public sealed class SettingsApiTests : IAsyncLifetime
     [Fact]
     public async Task RangeDelete_OverMoreKeysThanTheSetting_Is413()
     {
-        await PatchAsync("""{"rangeKeysMax":1}""");
+        await PatchAsync("""{"requestCostMax":1}""");
         await PutAsync("r1", 1);
         await PutAsync("r2", 1);
         await ProblemAssert.IsAsync(ProblemType.RangeTooLarge, await _server.Client.DeleteAsync("/v1/kv?prefix=r"));

@@ -13,7 +13,7 @@ public sealed class SettingsRefusalTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("""{"keyBytesMax":8,"quotaBytes":16383}""", "'quotaBytes' must be a number of bytes from 16384 to 1125899906842624")]
     [InlineData("""{"keyBytesMax":8,"valueBytesMax":16777217}""", "'valueBytesMax' must be a number of bytes from 1 to 16777216")]
     [InlineData("""{"keyBytesMax":8,"historyPercent":91}""", "'historyPercent' must be a whole number from 0 to 90, in percent")]
-    [InlineData("""{"keyBytesMax":8,"rangeKeysMax":1.5}""", "'rangeKeysMax' must be a whole number from 1 to 10000")]
+    [InlineData("""{"keyBytesMax":8,"requestCostMax":1.5}""", "'requestCostMax' must be a whole number from 1 to 1000000000")]
     [InlineData("""{"keyBytesMax":8,"historyAge":60}""", "'historyAge' must be a duration from \"0ms\" to \"8760h\"")]
     [InlineData("""{"keyBytesMax":8,"historyAge":"8761h"}""", "'historyAge' must be a duration from \"0ms\" to \"8760h\"")]
     [InlineData("""{"keyBytesMax":8,"quotaBytes":"1GiB"}""", "'quotaBytes' must be")]

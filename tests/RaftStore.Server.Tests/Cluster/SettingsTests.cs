@@ -14,7 +14,7 @@ public sealed class SettingsTests
     [InlineData("--heartbeat-interval", "0", "--heartbeat-interval")]
     [InlineData("--heartbeat-interval", "soon", "--heartbeat-interval")]
     [InlineData("--name", "", "--name")]
-    [InlineData("--max-value-size", "1073741824", "--max-value-size")]
+    [InlineData("--max-memory", "1", "--max-memory")]
     public async Task BadSetting_AtTheStart_IsNamedAndNothingIsWritten(string flag, string value, string named)
     {
         string data = Path.Combine(Path.GetTempPath(), $"raftstore-settings-{Guid.NewGuid():n}");
@@ -34,7 +34,7 @@ public sealed class SettingsTests
         Assert.Equal(0, await server.ExitCodeAsync());
         Assert.All(
             ["--name", "--data", "--listen", "--peer-listen", "--cluster", "--advertise", "--peer-advertise", "--allowed-hosts", "--insecure",
-                "--heartbeat-interval", "--request-timeout", "--max-value-size"],
+                "--heartbeat-interval", "--request-timeout", "--max-memory"],
             flag => Assert.Contains(flag, server.Output, StringComparison.Ordinal));
     }
 }

@@ -41,7 +41,6 @@ public sealed class RequestFuzzTests
             "http://host/v1/kv?start64=AA&end64=_w&cursor=abc&count_only=true"u8.ToArray(),
         ];
         HeaderDictionary headers = new();
-        using BodyBuffer buffer = new();
         IReadOnlyDictionary<string, int> places = Fuzzer.Of(
             42,
             samples,
@@ -54,8 +53,7 @@ public sealed class RequestFuzzTests
                     return $"elsewhere {hasDots}";
                 }
 
-                using KvRequest request = new(buffer);
-                Problem? problem = request.Parse(target);
+                Problem? problem = KvRequest.Parse(target, out _);
                 string given = string.Join(',', KeyQuery.List.Rows.Union(KeyQuery.Put.Rows).Where(row => row.IsIn(target)).Select(row => row.Name));
                 return $"{problem?.Detail ?? $"parsed {hasDots}"} | {target.HasKey} {given}";
             },

@@ -10,17 +10,18 @@ namespace RaftStore.Server.Tests.Limits;
 /// <summary>The node lets a request visit 25 keys. It has ten keys under each of <c>t/a</c>, <c>t/b</c> and <c>t/c</c>.</summary>
 public sealed class RequestCostTests : IAsyncLifetime
 {
-    private const string Limit = "--request-cost-limit";
+    private const string Limit = "requestCostMax";
 
     private TestServer _server = null!;
     private EtcdCaller _etcd = null!;
 
     public async ValueTask InitializeAsync()
     {
-        _server = await TestServer.StartReadyAsync(("request-cost-limit", "25"));
+        _server = await TestServer.StartReadyAsync();
         _etcd = new EtcdCaller(_server.BaseAddress);
         RequestOp[] puts = [.. Enumerable.Range(0, 30).Select(i => new RequestOp { RequestPut = new() { Key = Bytes($"t/{"abc"[i / 10]}{i}") } })];
         await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = [.. puts] });
+        await _server.SetAsync("requestCostMax", 25);
     }
 
     public async ValueTask DisposeAsync()

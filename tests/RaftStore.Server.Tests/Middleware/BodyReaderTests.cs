@@ -8,13 +8,13 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Middleware;
 
 /// <summary>A route with long JSON bodies, as transactions will have. The limit on values does not apply to them.</summary>
-public sealed class BodyReaderTests(OneNode node) : IClassFixture<OneNode>
+public sealed class BodyReaderTests : IClassFixture<OneNode>
 {
     private const int MaxBytes = 4 << 20;
 
     private static readonly EndpointPolicy Route = new() { BodyLimit = BodyLimits.Json(MaxBytes) };
 
-    private readonly BodyReader _bodies = new(node.Server.Service<ServerSettings>(), new MemoryBudget(1 << 30, TimeProvider.System));
+    private readonly BodyReader _bodies = new(new MemoryBudget(1 << 30, TimeProvider.System));
 
     [Theory]
     [InlineData(true)]

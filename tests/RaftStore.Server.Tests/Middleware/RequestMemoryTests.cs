@@ -22,8 +22,7 @@ public sealed class RequestMemoryTests
     {
         MemoryBudget budget = new(128 << 20, _time);
         (_memory = budget.Requests).Resize(4 * BodyBytes);
-        ServerSettings settings = new() { Name = "", DataPath = "", Listen = [], PeerListen = "", InitialMembers = [], Advertise = "", PeerAdvertise = "" };
-        _reader = new BodyReader(settings, budget);
+        _reader = new BodyReader(budget);
     }
 
     [Theory]

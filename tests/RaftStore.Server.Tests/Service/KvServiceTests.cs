@@ -62,12 +62,12 @@ public sealed class KvServiceTests(OneNode node) : IClassFixture<OneNode>
     [Theory]
     [InlineData(OneNode.MaxValueBytes + 1)]
     [InlineData(HardLimits.MaxValueBytes + 1)]
-    public async Task Write_ValueAboveTheNodesLimit_IsRefused(int valueBytes)
+    public async Task Write_ValueAboveTheLimit_IsRefused(int valueBytes)
     {
         ChangeOutcome outcome = await _store.WriteAsync(Call, new PutCommand(Encoding.UTF8.GetBytes(OneNode.Key()), new byte[valueBytes]));
 
         Assert.Equal(ProblemType.ValueTooLarge, outcome.Problem?.Type);
-        Assert.Contains("--max-value-size", outcome.Problem!.Detail, StringComparison.Ordinal);
+        Assert.Contains("valueBytesMax", outcome.Problem!.Detail, StringComparison.Ordinal);
     }
 
     [Fact]

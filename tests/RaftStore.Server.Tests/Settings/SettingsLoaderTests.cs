@@ -26,7 +26,7 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Equal("127.0.0.1:7500", settings.PeerAdvertise);
         Assert.Equal((100, 1000, 2000, 5000),
             (settings.HeartbeatMs, settings.MinElectionTimeoutMs, settings.MaxElectionTimeoutMs, settings.RequestTimeoutMs));
-        Assert.Equal((16 << 20, 256L << 20), (settings.MaxValueBytes, settings.SnapshotLogBytes));
+        Assert.Equal(256L << 20, settings.SnapshotLogBytes);
         Assert.Equal((0, 16_384), (settings.RequestsPerSecond, settings.MaxConnections));
         Assert.Empty(settings.AllowedHosts);
         Assert.False(settings.IsInsecure);
@@ -62,7 +62,7 @@ public sealed class SettingsLoaderTests : IDisposable
                 "b=b.example:90,a=a.example:90",
             "--advertise", "http://B.example:80/", "--peer-advertise", "b.example:90", "--allowed-hosts", "x.example,*", "--insecure",
             "--heartbeat-interval", "1s",
-            "--election-timeout-min", "1m", "--election-timeout-max", "2m", "--request-timeout", "250ms", "--max-value-size", "2MiB",
+            "--election-timeout-min", "1m", "--election-timeout-max", "2m", "--request-timeout", "250ms",
                 "--snapshot-log-size", "1GiB",
             "--rate-limit", "7", "--connection-limit", "9");
 
@@ -72,7 +72,7 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Equal(["x.example", "*"], settings.AllowedHosts.AsEnumerable());
         Assert.Equal((1000, 60_000, 120_000, 250),
             (settings.HeartbeatMs, settings.MinElectionTimeoutMs, settings.MaxElectionTimeoutMs, settings.RequestTimeoutMs));
-        Assert.Equal((2 << 20, 1L << 30, 7, 9), (settings.MaxValueBytes, settings.SnapshotLogBytes, settings.RequestsPerSecond, settings.MaxConnections));
+        Assert.Equal((1L << 30, 7, 9), (settings.SnapshotLogBytes, settings.RequestsPerSecond, settings.MaxConnections));
         Assert.True(settings.IsInsecure);
     }
 
@@ -147,9 +147,9 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--election-timeout-max 11m", "--election-timeout-max '11m'")]
     [InlineData("--request-timeout 0s", "--request-timeout '0s'")]
     [InlineData("--request-timeout 99999999999999999999s", "--request-timeout")]
-    [InlineData("--max-value-size 17MiB", "--max-value-size '17MiB'")]
-    [InlineData("--max-value-size 1MB", "--max-value-size '1MB'")]
-    [InlineData("--max-value-size 0", "--max-value-size '0'")]
+    [InlineData("--max-memory 2TiB", "--max-memory '2TiB'")]
+    [InlineData("--max-memory 1MB", "--max-memory '1MB'")]
+    [InlineData("--max-memory 0", "--max-memory '0'")]
     [InlineData("--snapshot-log-size 1KiB", "--snapshot-log-size '1KiB'")]
     [InlineData("--rate-limit many", "--rate-limit 'many'")]
     [InlineData("--connection-limit 0", "--connection-limit '0'")]

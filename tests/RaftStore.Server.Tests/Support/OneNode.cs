@@ -8,7 +8,7 @@ namespace RaftStore.Server.Tests.Support;
 /// classes, which run in parallel, cannot share a node.</summary>
 public sealed class OneNode : IAsyncLifetime
 {
-    /// <summary>The value of <c>--max-value-size</c>.</summary>
+    /// <summary>The setting <c>valueBytesMax</c>.</summary>
     public const int MaxValueBytes = 100_000;
 
     private TestServer? _server;
@@ -20,7 +20,10 @@ public sealed class OneNode : IAsyncLifetime
     internal TestServer Server => _server ?? throw new InvalidOperationException("Not started.");
 
     public async ValueTask InitializeAsync()
-        => _server = await TestServer.StartReadyAsync(("name", "solo"), ("max-value-size", $"{MaxValueBytes}"), ("allowed-hosts", "store.example"));
+    {
+        _server = await TestServer.StartReadyAsync(("name", "solo"), ("allowed-hosts", "store.example"));
+        await _server.SetAsync("valueBytesMax", MaxValueBytes);
+    }
 
     public async ValueTask DisposeAsync() => await Server.DisposeAsync();
 

@@ -78,6 +78,14 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
         async () => !(await Client.GetStringAsync("/v1/cluster/settings")).Contains($":{Kv.KvLimits.Default.EffectiveQuotaBytes},", StringComparison.Ordinal),
         "the quota follows the memory");
 
+    /// <summary>Changes one of the cluster's settings.</summary>
+    public async Task SetAsync(string setting, long value)
+    {
+        using StringContent change = new($$"""{"{{setting}}":{{value}}}""", System.Text.Encoding.UTF8, "application/json");
+        using HttpResponseMessage response = await Client.PatchAsync("/v1/cluster/settings", change);
+        response.EnsureSuccessStatusCode();
+    }
+
     /// <summary>Waits until the node serves linearizable reads.</summary>
     public Task BecomesReadyAsync() => UntilAsync(async () => (await Client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
 

@@ -156,7 +156,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
     private static async Task<List<WatchMessage>> PollAsync(WatchStream watch)
     {
         List<WatchMessage> messages = [];
-        await watch.ReadAsync(messages, TimeSpan.Zero, CancellationToken.None);
+        await new Services.Watches.WatchReader(watch).ReadAsync(messages, TimeSpan.Zero, CancellationToken.None);
         return messages;
     }
 

@@ -21,7 +21,7 @@ public sealed class WatchStreamTests
         using EtcdCaller writer = new(server.BaseAddress);
         using WatchStream idle = await WatchAsync(server, "k");
         using WatchStream other = await WatchAsync(server, "last");
-        await idle.ReadAsync([], TimeSpan.Zero, CancellationToken.None);
+        await new Services.Watches.WatchReader(idle).ReadAsync([], TimeSpan.Zero, CancellationToken.None);
         long revision = 0;
         for (int i = 0; i < 5; i++)
         {
@@ -122,7 +122,7 @@ public sealed class WatchStreamTests
         while (all.Count < count)
         {
             List<WatchMessage> next = [];
-            await watch.ReadAsync(next, TimeSpan.FromMinutes(1), CancellationToken.None);
+            await new Services.Watches.WatchReader(watch).ReadAsync(next, TimeSpan.FromMinutes(1), CancellationToken.None);
             Assert.True(next.Count > 0, $"the watch is silent, or has ended and would resume at {watch.ResumeAt}");
             all.AddRange(next);
         }

@@ -12,7 +12,7 @@ namespace RaftStore.Simulation.Machines;
 /// <param name="CompactEveryMs">Mean time between an operator's compactions, in milliseconds; 0 for none.</param>
 public sealed record ServiceProfile(bool HasMachineFaults, bool HasAccounts, int HostileTenants, int Logins, int CompactEveryMs)
 {
-    /// <summary>The <c>--request-cost-limit</c> of all machines. A hostile tenant has enough keys to exceed it.</summary>
+    /// <summary>The setting <c>requestCostMax</c>. A hostile tenant has enough keys to exceed it.</summary>
     internal const int MaxRequestCost = 5_000;
 
     /// <summary>The <c>--quota</c> of all machines, in bytes; 0 for none. It has room for all keys, but not for their history.</summary>

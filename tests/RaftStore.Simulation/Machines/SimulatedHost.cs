@@ -58,7 +58,7 @@ internal sealed class SimulatedHost : MemberHost, IDisposable
         Traffic = new TrafficSampler(clock);
         Store = new KvService(this, Permissions, quota, Traffic, Fairness, settings);
         Watches = new WatchService(this, Store, Limits, Fairness, settings, NullLoggerFactory.Instance);
-        History = new HistoryService(Store, Fairness, this, settings);
+        History = new HistoryService(Store, Fairness, this);
         Leases = new LeaseService(this, Store, Permissions);
         Locks = new LockService(this, Store, Leases, Permissions, settings);
         Accounts = new AuthService(this, Store, Permissions, Passwords, Authenticator, settings);
@@ -156,7 +156,6 @@ internal sealed class SimulatedHost : MemberHost, IDisposable
         {
             MaxMemoryBytes = new RandomStream(world.Seed, $"settings of {machine.Name}").Between(128, 160) << 20,
             QuotaBytes = world.Profile.Services!.NodeQuotaBytes,
-            MaxRequestCost = ServiceProfile.MaxRequestCost,
         };
         return world.Profile.Configure?.Invoke(settings) ?? settings;
     }

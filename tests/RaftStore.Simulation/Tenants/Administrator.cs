@@ -20,9 +20,9 @@ internal sealed class Administrator(ClientContext context)
     /// <summary>The client of the user with the role <c>root</c>.</summary>
     public ServiceClient Root { get; } = new(context, AuthRole.Root, address: 1);
 
-    /// <summary>Limits the store, so that new writes soon push out its history.</summary>
-    public Task SetStoreQuotaAsync(long bytes) => Root.RetryAsync(async () => (await Root.WriteAsync(
-        (host, call) => host.Store.WriteAsync(call, new SettingsCommand([new(KvSetting.Find("quotaBytes")!, bytes)])), RequiredPermission.Settings)).Problem);
+    /// <summary>Changes one of the cluster's settings.</summary>
+    public Task SetAsync(string setting, long value) => Root.RetryAsync(async () => (await Root.WriteAsync(
+        (host, call) => host.Store.WriteAsync(call, new SettingsCommand([new(KvSetting.Find(setting)!, value)])), RequiredPermission.Settings)).Problem);
 
     /// <summary>Limits a prefix, so that a tenant cannot fill the store.</summary>
     public Task SetQuotaAsync(string prefix, long maxBytes, long maxKeys) => Root.RetryAsync(async () =>

@@ -82,7 +82,8 @@ internal sealed class ServiceWorkload
 
     private async Task SetUpAsync()
     {
-        await _administrator.SetStoreQuotaAsync(QuotaBytes);
+        await _administrator.SetAsync("quotaBytes", QuotaBytes);
+        await _administrator.SetAsync("requestCostMax", ServiceProfile.MaxRequestCost);
         foreach (HostileTenant tenant in _tenants)
         {
             await _administrator.SetQuotaAsync(tenant.Prefix, HostileTenant.MaxBytes, HostileTenant.MaxKeys);

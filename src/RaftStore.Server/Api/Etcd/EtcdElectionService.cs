@@ -131,23 +131,27 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
             throw EtcdErrors.Of(problem);
         }
 
-        using WatchStream? changes = stream;
-        changes?.Owner.MemoryOwner = call.MemoryOwner;
+        if (stream is null)
+        {
+            yield break;
+        }
+
+        using WatchStream changes = stream;
+        changes.Owner.MemoryOwner = call.MemoryOwner;
+        WatchReader reader = new(changes);
         List<WatchMessage> messages = [];
-        while (changes is { ResumeAt: 0 })
+        while (changes.ResumeAt == 0)
         {
             if (changes.IsStalled)
             {
                 throw node.Status.Leader.IsNone ? EtcdErrors.NoLeader() : EtcdErrors.Stalled();
             }
 
-            await changes.ReadAsync(messages, TimeSpan.FromMinutes(1), call.Cancelled);
+            await reader.ReadAsync(messages, TimeSpan.FromMinutes(1), call.Cancelled);
             foreach (WatchedChange change in messages.SelectMany(message => message.Changes))
             {
                 yield return change.Item.ToMessage();
             }
-
-            messages.Clear();
         }
     }
 }

@@ -13,7 +13,6 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
     /// <summary>Handles <c>GET</c> and <c>HEAD</c> for a range.</summary>
     public async ValueTask<Problem?> ListAsync(HttpContext context, KvRequest request)
     {
-        using KvRequest pooled = request;
         IHeaderDictionary headers = context.Request.Headers;
         if (headers.IfMatch.Count > 0 || headers.IfNoneMatch.Count > 0)
         {

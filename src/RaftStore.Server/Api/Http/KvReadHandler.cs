@@ -19,7 +19,6 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Problem?> GetAsync(HttpContext context, KvRequest request)
     {
-        using KvRequest pooled = request;
         IHeaderDictionary headers = context.Request.Headers;
         if (EntityTags.TryParse("If-Match", headers.IfMatch, out EntityTag match) is { } badMatch)
         {
@@ -49,12 +48,14 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         {
             // Move to the thread pool, because copying and sending a long value would block the I/O thread or the event loop.
             await context.NextTimeSlice();
-            if ((context.CheckSendBuffer() ?? await store.Responses.HoldAsync(context, valueBytes)) is { } overloaded)
+            Problem? overloaded = context.CheckSendBuffer();
+            overloaded ??= await store.Responses.HoldAsync(context, valueBytes);
+            if (overloaded is not null)
             {
                 return overloaded;
             }
 
-            read.Reader!.TryGet(request.Key, revision, out item);
+            read.Reader!.TryGet(request.Key.Span, revision, out item);
         }
 
         read.Dispose();
@@ -91,7 +92,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         KvRequest request, KvReader reader, long revision, EntityTag match, out KvItem item, out int valueBytes, out Attribution attribution)
     {
         KvView view = reader.View;
-        bool exists = reader.TryGet(request.Key, revision, SliceBytes, out item, out valueBytes, out attribution);
+        bool exists = reader.TryGet(request.Key.Span, revision, SliceBytes, out item, out valueBytes, out attribution);
         if (match.IsGiven && !match.Matches(item.ModRevision))
         {
             return new Problem(ProblemType.ConditionFailed, exists ? $"The key is at mod revision {item.ModRevision}." : "The key does not exist.")
@@ -106,7 +107,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
             return new Problem(ProblemType.KeyNotFound, $"The key does not exist at revision {revision}.")
             {
                 StoreRevision = view.Revision,
-                DeletedRevision = reader.DeletedRevision(request.Key, revision),
+                DeletedRevision = reader.DeletedRevision(request.Key.Span, revision),
             };
         }
 
@@ -137,8 +138,8 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
             headers["RaftStore-Time-In-Doubt"] = "true";
         }
 
-        // Every header slows small gets, and few callers want these. Prefer (RFC 7240) is a list like Accept.
-        if (MediaTypes.Accepts(context.Request.Headers[Parameters.Prefer.Name], "author"))
+        // Every header slows small gets, and few callers want these. A caller asks for them with Prefer (RFC 7240).
+        if (context.Request.Headers.GetCommaSeparatedValues(Parameters.Prefer.Name).Contains("author", StringComparer.OrdinalIgnoreCase))
         {
             Author author = view.AuthorOf(attribution);
             string kind = HistoryService.NameOf(author.Kind);

@@ -6,7 +6,7 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>Writes and deletes keys. A value is copied once, from the socket's buffer into the command for the node.</summary>
+/// <summary>Writes and deletes keys.</summary>
 internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonHeaders common)
 {
     /// <summary>The buffer size for a response with two numbers of up to 20 characters.</summary>
@@ -16,55 +16,52 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Problem?> PutAsync(HttpContext context, KvRequest request)
     {
-        using KvRequest pooled = request;
         if (EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition) is { } badCondition)
         {
             return badCondition;
         }
 
-        if (await ReadValueAsync(context, request) is { } badBody)
+        string coding = context.Request.Headers.ContentEncoding.ToString();
+        if (coding.Length > 0 && !coding.Equals("identity", StringComparison.OrdinalIgnoreCase))
         {
-            return badBody;
+            return new Problem(ProblemType.UnsupportedMediaType,
+                $"The store does not record the Content-Encoding {coding}. Send the value without an encoding.");
         }
 
-        ChangeOutcome outcome = await store.WriteAsync(
-            request.Call, new ZeroCopyPut(request.Value.WithPrefix, request.Key, condition, WantsPrevious(request), request.Lease), ResumeFor(request));
-        if (outcome.Problem is { } refused)
+        ValueTask<ChangeOutcome> writing;
+        using (BodyBuffer value = new())
         {
-            return refused;
+            if (await bodies.ReadAsync(context, request.Received.Policy, value) is { } badBody)
+            {
+                return badBody;
+            }
+
+            // The command is encoded at once, so the buffer is free during the wait.
+            PutCommand put = new(request.Key.Span, value.Bytes.Span, condition, WantsPrevious(request), LeaseOf(request.Target));
+            writing = store.WriteAsync(request.Call, put, ResumeFor(request));
         }
 
-        common.Apply(context.Response, outcome.Result.Revision);
-        await WriteResponseAsync(context.Response, outcome.Result, request, isPut: true);
-        return null;
+        ChangeOutcome outcome = await writing;
+        return await RespondAsync(context.Response, outcome, request, "version", outcome.Result.Version);
     }
 
     /// <summary>Handles <c>DELETE</c> for a key.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Problem?> DeleteAsync(HttpContext context, KvRequest request)
     {
-        using KvRequest pooled = request;
         if (EntityTags.TryParseForWrite(context.Request.Headers, out KvCondition condition) is { } badCondition)
         {
             return badCondition;
         }
 
-        ChangeOutcome outcome = await store.WriteAsync(
-            request.Call, new DeleteCommand(request.Key, condition, WantsPrevious(request)), ResumeFor(request));
-        if (outcome.Problem is { } refused)
-        {
-            return refused;
-        }
-
-        common.Apply(context.Response, outcome.Result.Revision);
-        await WriteResponseAsync(context.Response, outcome.Result, request, isPut: false);
-        return null;
+        DeleteCommand delete = new(request.Key.Span, condition, WantsPrevious(request));
+        ChangeOutcome outcome = await store.WriteAsync(request.Call, delete, ResumeFor(request));
+        return await RespondAsync(context.Response, outcome, request, "deleted", outcome.Result.Deleted);
     }
 
     /// <summary>Handles <c>DELETE</c> for a range.</summary>
     public async ValueTask<Problem?> DeleteRangeAsync(HttpContext context, KvRequest request)
     {
-        using KvRequest pooled = request;
         IHeaderDictionary headers = context.Request.Headers;
         if (headers.IfMatch.Count > 0 || headers.IfNoneMatch.Count > 0)
         {
@@ -72,14 +69,7 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
         }
 
         ChangeOutcome outcome = await store.WriteAsync(request.Call, new DeleteRangeCommand(KeyQuery.RangeOf(request.Target)));
-        if (outcome.Problem is { } refused)
-        {
-            return refused;
-        }
-
-        common.Apply(context.Response, outcome.Result.Revision);
-        await WriteResponseAsync(context.Response, outcome.Result, request, isPut: false);
-        return null;
+        return await RespondAsync(context.Response, outcome, request, "deleted", outcome.Result.Deleted);
     }
 
     private static bool WantsPrevious(KvRequest request) => Parameters.Previous.IsSet(request.Target);
@@ -87,52 +77,50 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
     /// <summary>A response with the previous value may be long, so it is written on the thread pool.</summary>
     private static ContinuationThread ResumeFor(KvRequest request) => WantsPrevious(request) ? ContinuationThread.ThreadPool : ContinuationThread.EventLoop;
 
-    private ValueTask<Problem?> ReadValueAsync(HttpContext context, KvRequest request)
-        => context.Request.Headers.ContentEncoding is { Count: > 0 } coding && !string.Equals(coding.ToString(), "identity", StringComparison.OrdinalIgnoreCase)
-            ? ValueTask.FromResult<Problem?>(new Problem(ProblemType.UnsupportedMediaType,
-                $"The store does not record the Content-Encoding {coding}. Send the value without an encoding."))
-            : bodies.ReadAsync(context, request.Received.Policy, request.Value, prefixBytes: PutCommand.PrefixBytes(request.Key.Length, request.Lease));
-
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private static async ValueTask WriteResponseAsync(HttpResponse response, KvResult result, KvRequest request, bool isPut)
+    private static LeaseBinding LeaseOf(RequestTarget target)
     {
+        if (Parameters.Ttl.Of(target) is { } ttlMs)
+        {
+            return LeaseBinding.WithTtl(ttlMs);
+        }
+
+        return Parameters.Lease.Of(target) is { } id ? LeaseBinding.Of(id) : LeaseBinding.None;
+    }
+
+    /// <summary>Responds with the revision, one more number, and the previous item if the caller asked for it.</summary>
+    /// <returns>The error to respond with instead, or null.</returns>
+    private async ValueTask<Problem?> RespondAsync(HttpResponse response, ChangeOutcome outcome, KvRequest request, string name, long number)
+    {
+        if (outcome.Problem is { } refused)
+        {
+            return refused;
+        }
+
+        common.Apply(response, outcome.Result.Revision);
         response.ContentType = MediaTypes.Json;
+        Span<byte> start = stackalloc byte[MaxShortBytes];
+        Utf8.TryWrite(start, CultureInfo.InvariantCulture, $$"""{"revision":{{outcome.Result.Revision}},"{{name}}":{{number}}""", out int length);
         if (!WantsPrevious(request))
         {
-            WriteShort(response, result, isPut);
-            return;
+            response.ContentLength = length + 1;
         }
 
         PipeWriter writer = response.BodyWriter;
-        WriteNumbers(writer, result, isPut);
-        writer.Write(",\"prev\":"u8);
-        if (result.Previous is not { } previous)
+        writer.Write(start[..length]);
+        if (WantsPrevious(request))
         {
-            writer.Write("null"u8);
-        }
-        else if (!await writer.WriteItemAsync(previous, keysOnly: false, Parameters.IsUtf8(request.Target)))
-        {
-            return;
+            writer.Write(",\"prev\":"u8);
+            if (outcome.Result.Previous is not { } previous)
+            {
+                writer.Write("null"u8);
+            }
+            else if (!await writer.WriteItemAsync(previous, keysOnly: false, Parameters.IsUtf8(request.Target)))
+            {
+                return null;
+            }
         }
 
         writer.Write("}"u8);
-    }
-
-    /// <summary>Formats the usual response on the stack, so that a write allocates nothing for it.</summary>
-    private static void WriteShort(HttpResponse response, in KvResult result, bool isPut)
-    {
-        Span<byte> body = stackalloc byte[MaxShortBytes];
-        (string name, long number) = isPut ? ("version", result.Version) : ("deleted", result.Deleted);
-        Utf8.TryWrite(body, CultureInfo.InvariantCulture, $$"""{"revision":{{result.Revision}},"{{name}}":{{number}}}""", out int length);
-        response.ContentLength = length;
-        response.BodyWriter.Write(body[..length]);
-    }
-
-    private static void WriteNumbers(PipeWriter writer, in KvResult result, bool isPut)
-    {
-        writer.Write("{\"revision\":"u8);
-        writer.WriteNumber(result.Revision);
-        writer.Write(isPut ? ",\"version\":"u8 : ",\"deleted\":"u8);
-        writer.WriteNumber(isPut ? result.Version : result.Deleted);
+        return null;
     }
 }

@@ -15,13 +15,13 @@ public sealed class KvCommandTests
         new ExpireLeasesCommand(1).Encode().ToArray(),
         new AcquireLockCommand(Bytes.Of("job"), "me", 1000, Waits: true).Encode().ToArray(),
         new AcquireLockCommand(Bytes.Of("job"), "", 0, Waits: false) { Lease = 5, Value = [9], MustExist = true }.Encode().ToArray(),
-        new LeaveLockCommand(Bytes.Of("job/5"), 7, 9).Encode().ToArray(),
         new ReleaseLockCommand(Bytes.Of("job"), 7).Encode().ToArray(),
         new ExpireLeasesCommand(1, Work: 16).Encode().ToArray(),
         new ExpireLeasesCommand(1, CutoffMs: 2).Encode().ToArray(),
         new CheckpointLeasesCommand([(1, 2), (3, -1)]).Encode().ToArray(),
         new IncrementCommand(Bytes.Of("k"), Amount: -2, InitialTtlMs: 1000).Encode().ToArray(),
         GuardedCommand.Encode(account: 3, DeleteCommand.Encode("k"u8), new WriteGuard("5.2", Acknowledged: 1, "job", Token: 7)).ToArray(),
+        new LeaveLockCommand(Bytes.Of("job/5"), 7, 9).Encode().ToArray(),
     ];
 
     private static readonly byte[][] Samples =
@@ -110,6 +110,7 @@ public sealed class KvCommandTests
             Convert.ToHexString(Leases[4]));
         Assert.Equal("0C010600" + "03000000" + "0000000000000000" + "0500000000000000" + "00000000" + "01000000" + "6A6F62" + "09",
             Convert.ToHexString(Leases[5]));
+        Assert.Equal("0D010000" + "05000000" + "0700000000000000" + "0900000000000000" + "6A6F622F35", Convert.ToHexString(Leases[^1]));
         Assert.Equal("0E010000" + "03000000" + "0700000000000000" + "6A6F62", Convert.ToHexString(Leases[6]));
         Assert.Equal("0F010100" + "0300000000000000" + "FF", Convert.ToHexString(GuardedCommand.Encode(account: 3, new byte[] { 0xFF }).Span));
         Assert.Equal("0F010700" + "0300000000000000" + "0100000000000000" + "0300" + "352E32" + "0700000000000000" + "0300" + "6A6F62" + "FF",
@@ -157,29 +158,6 @@ public sealed class KvCommandTests
     }
 
     [Fact]
-    public void WritePutHeader_FollowedByValue_IsPut()
-    {
-        KvCondition condition = new(KvConditionKind.ModRevisionIs, 7);
-        byte[] target = new byte[PutCommand.HeaderBytes + 3 + 5];
-        int written = PutCommand.WriteHeader(target, "key"u8, 5, condition, wantsPrevious: true);
-        Assert.Equal(PutCommand.HeaderBytes + 3, written);
-        "value"u8.CopyTo(target.AsSpan(written));
-        Assert.Equal(PutCommand.Encode("key"u8, "value"u8, condition, wantsPrevious: true), target);
-    }
-
-    [Fact]
-    public void PutInPlace_ValueAfterPrefix_IsSamePut()
-    {
-        KvCondition condition = new(KvConditionKind.ModRevisionIs, 7);
-        byte[] buffer = [.. new byte[PutCommand.HeaderBytes + 3], .. "value"u8];
-        ZeroCopyPut put = new(buffer, "key"u8, condition, wantsPrevious: true);
-
-        Assert.Equal((true, 5), (put.HasValidKeys, put.ValueBytes));
-        Assert.Equal(PutCommand.Encode("key"u8, "value"u8, condition, wantsPrevious: true), put.Encode().ToArray());
-        Assert.True(System.Runtime.InteropServices.MemoryMarshal.TryGetArray(put.Encode(), out ArraySegment<byte> segment) && segment.Array == buffer);
-    }
-
-    [Fact]
     public void Commands_AsObjects_HaveTheSameBytes()
     {
         KvCondition condition = new(KvConditionKind.Exists, 0);
@@ -208,7 +186,6 @@ public sealed class KvCommandTests
 
         Assert.False(new PutCommand([], "v"u8).HasValidKeys);
         Assert.False(new PutCommand(tooLong, "v"u8).HasValidKeys);
-        Assert.False(new ZeroCopyPut(new byte[PutCommand.HeaderBytes], [], default, wantsPrevious: false).HasValidKeys);
         Assert.False(new DeleteCommand(tooLong).HasValidKeys);
         Assert.False(new DeleteRangeCommand(KeyRange.From(tooLong)).HasValidKeys);
         Assert.False(new DeleteRangeCommand(KeyRange.Between("a"u8.ToArray(), tooLong)).HasValidKeys);
@@ -377,7 +354,7 @@ public sealed class KvCommandTests
                 foreach (byte[] sample in Samples)
                 {
                     // A renewal needs memory for its list of leases, a change of roles for them, and the others for a name, key or prefix.
-                    count += sample[0] is 9 or 12 or 14 or 15 or 17 or 22 or 24 or 26 || KvCommand.Check(sample) is null ? 1 : 0;
+                    count += sample[0] is 9 or 12 or 13 or 14 or 15 or 17 or 22 or 24 or 26 || KvCommand.Check(sample) is null ? 1 : 0;
                 }
             }
 
@@ -394,10 +371,7 @@ public sealed class KvCommandTests
         Assert.Throws<ArgumentOutOfRangeException>(() => DeleteCommand.Encode(tooLong));
         Assert.Throws<ArgumentOutOfRangeException>(() => DeleteRangeCommand.Encode(KeyRange.From(tooLong)));
         Assert.Throws<ArgumentOutOfRangeException>(() => DeleteRangeCommand.Encode(KeyRange.Between("a"u8.ToArray(), tooLong)));
-        Assert.Throws<ArgumentOutOfRangeException>(
-            () => PutCommand.WriteHeader(new byte[64], "k"u8, HardLimits.MaxValueBytes + 1, default, wantsPrevious: false));
-        Assert.Throws<ArgumentOutOfRangeException>(() => PutCommand.WriteHeader(new byte[64], "k"u8, -1, default, wantsPrevious: false));
-        Assert.Throws<ArgumentException>(() => PutCommand.WriteHeader(new byte[20], "k"u8, 0, default, wantsPrevious: false));
+        Assert.Throws<ArgumentOutOfRangeException>(() => PutCommand.Encode("k"u8, new byte[HardLimits.MaxValueBytes + 1]));
         Assert.Throws<ArgumentException>(() => DeleteCommand.Encode("k"u8, new KvCondition(KvConditionKind.Exists, 1)));
         Assert.Throws<ArgumentException>(() => DeleteCommand.Encode("k"u8, new KvCondition(KvConditionKind.ModRevisionIs, -1)));
         Assert.Throws<ArgumentException>(() => DeleteCommand.Encode("k"u8, new KvCondition((KvConditionKind)4, 0)));

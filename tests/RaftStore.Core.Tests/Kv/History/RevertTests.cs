@@ -195,7 +195,6 @@ public sealed class RevertTests
     [InlineData("readOnly", 1, KvStatus.QuotaReached)]
     [InlineData("keyBytesMax", 2, KvStatus.TooLarge)]
     [InlineData("valueBytesMax", 5, KvStatus.TooLarge)]
-    [InlineData("rangeKeysMax", 2, KvStatus.RangeTooLarge)]
     public void Revert_BeyondASetting_IsRefused(string setting, long value, KvStatus status)
     {
         Set(setting, value);

@@ -79,7 +79,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Lock_AskedAgain_WritesTheKeyAndKeepsItsPlace()
+    public void Lock_AskedAgain_KeepsItsPlaceWithoutARevision()
     {
         Acquire("a");
         KvResult waiting = Acquire("b");
@@ -88,8 +88,22 @@ public sealed class LockTests
         KvResult again = Acquire("b", ttlMs: 9000);
 
         Assert.Equal(["a", "b", "c"], Claims().Select(claim => claim.Owner));
-        Assert.Equal((waiting.Revision, again.Revision), (Claims().ElementAt(1).Token, Claims().ElementAt(1).ModRevision));
+        Assert.Equal((waiting.Revision, waiting.Revision + 1), (Claims().ElementAt(1).ModRevision, again.Revision));
         Assert.Equal(9000, _store.Current.Table<LeasesView>().Find(waiting.Lease!.Value.Id)!.TtlMs);
+    }
+
+    [Fact]
+    public void Leave_OfASharedClaim_WorksOnlyForItsLastRequest()
+    {
+        Acquire("a");
+        KvResult[] requests = [Acquire("b"), Acquire("b"), Acquire("b")];
+        KvItem key = requests[0].Previous!.Value;
+
+        IEnumerable<KvStatus> left = requests.Select(request =>
+            Apply(new LeaveLockCommand(key.Key, key.CreateRevision, AcquireLockCommand.RequestOf(request)).Encode().Span).Status);
+
+        Assert.Equal([KvStatus.ConditionFailed, KvStatus.ConditionFailed, KvStatus.Done], [.. left]);
+        Assert.Equal(("a", 0), (Assert.Single(Claims()).Owner, _store.Current.Table<SharedClaimsView>().Count));
     }
 
     [Fact]

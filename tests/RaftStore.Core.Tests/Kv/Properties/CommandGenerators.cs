@@ -85,7 +85,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
             (name, owner, ttlMs, waits) => Encode(new AcquireLockCommand(Bytes.Of(name), owner, ttlMs, waits)))),
         (1, Gen.Select(Lock, LeaseId, value, Gen.Bool, (name, lease, candidate, mustExist) => Encode(
             new AcquireLockCommand(Bytes.Of(name), "", KvLease.MinTtlMs, Waits: true) { Lease = lease, Value = candidate, MustExist = mustExist }))),
-        (1, Gen.Select(Lock, LeaseId, Positive, (name, lease, token) => Encode(new LeaveLockCommand(LockClaim.KeyOf(Bytes.Of(name), lease), token, 0)))),
+        (2, Gen.Select(LeaseId, Gen.Long[1, 3], (lease, token) => Encode(new LeaveLockCommand(LockClaim.KeyOf("a"u8, lease), token, Request: 0)))),
         (1, Gen.Select(Lock, Positive, (name, token) => Encode(new ReleaseLockCommand(Bytes.Of(name), token)))));
 
     /// <summary>Transactions that write, and then read a few times or as often as they may.</summary>

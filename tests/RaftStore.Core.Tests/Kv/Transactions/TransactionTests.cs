@@ -356,22 +356,6 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void Reads_OfTooManyKeys_AreRefusedBeforeAnythingChanges()
-    {
-        _store.Apply(++_index, 0, SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("rangeKeysMax")!, HardLimits.MaxRangeKeys)]));
-        for (int i = 0; i < HardLimits.MaxRangeKeys; i++)
-        {
-            _store.Apply(++_index, 0, PutCommand.Encode(Bytes.Numbered("k", i), default));
-        }
-
-        _store.Publish();
-
-        Assert.Equal(HardLimits.MaxRangeKeys, ItemsOf(Do(ReadingAll(times: 1)).Parts[0]).Count());
-        Assert.Equal((KvStatus.RangeTooLarge, 1L + HardLimits.MaxRangeKeys), (Do(ReadingAll(times: 2)).Status, _store.Current.Revision));
-        Assert.Equal(KvStatus.RangeTooLarge, _store.Current.Read(ReadingAll(times: 2)).Status);
-    }
-
-    [Fact]
     public void Response_LongerThanAFrame_IsRefused()
     {
         Put("k", new string('x', 1_000_000));

@@ -4,30 +4,17 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Node.Tests.Snapshots;
 
-/// <summary>A node that has never applied an entry loads a snapshot while the file arrives.</summary>
+/// <summary>A node that has never applied an entry gets a snapshot.</summary>
 public sealed class NewMemberTests
 {
     private const string Received = "data/snapshots/received.tmp";
 
     [Fact]
-    public void Snapshot_HalfArrived_IsNotReadAgain()
-    {
-        TestCluster cluster = HalfTransferred(out TestNode empty);
-
-        // Only a second pass over the file could find this.
-        Tampering.FlipBitAt(empty.Disk, Received, 10_000);
-        AssertCatchesUp(cluster, empty);
-
-        Assert.Equal((1, 0), (empty.Replica.Counters.SnapshotsInstalled, empty.Replica.Counters.SnapshotsRefused));
-    }
-
-    [Fact]
-    public void Snapshot_StateNoLongerEmpty_IsCheckedFromItsStart()
+    public void Snapshot_DamagedWhileItArrives_IsRefused()
     {
         TestCluster cluster = HalfTransferred(out TestNode empty);
         Tampering.FlipBitAt(empty.Disk, Received, 10_000);
 
-        empty.Replica.SnapshotWorker.Enqueue(new StopPreloadingJob());
         AssertCatchesUp(cluster, empty);
 
         Assert.Equal(1, empty.Replica.Counters.SnapshotsRefused);

@@ -95,7 +95,7 @@ public sealed class TestClusterTests : IDisposable
     [Fact]
     public async Task Stop_OfANodeWithAFlag_KeepsTheFlagAndTheData()
     {
-        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, Flags = { ["max-value-size"] = "8" } });
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, Flags = { ["quota"] = "1MiB" } });
         RaftStoreTestNode node = cluster.Nodes[0];
         await PutAsync(node, "short");
 
@@ -105,8 +105,8 @@ public sealed class TestClusterTests : IDisposable
         await node.WaitUntilReadyAsync();
 
         Assert.Equal("short", await GetAsync(node));
-        using HttpResponseMessage tooLong = await _http.PutAsync(new Uri(node.Endpoint, "/v1/kv/key"), new StringContent("more than eight bytes"));
-        Assert.Equal(HttpStatusCode.RequestEntityTooLarge, tooLong.StatusCode);
+        using HttpResponseMessage tooLong = await _http.PutAsync(new Uri(node.Endpoint, "/v1/kv/key"), new ByteArrayContent(new byte[1100 << 10]));
+        Assert.Equal(HttpStatusCode.InsufficientStorage, tooLong.StatusCode);
 
         await cluster.DisposeAsync();
         await Assert.ThrowsAsync<ObjectDisposedException>(node.RestartAsync);

@@ -164,7 +164,8 @@ public sealed class MemoryCaseTests : IDisposable
         const int Keys = 100_000;
 
         // The first transaction visits four million keys, which the default limit refuses.
-        await StartAsync(3, "--request-cost-limit", "5000000");
+        TestNode leader = await StartAsync(3);
+        await leader.Http.SendJsonAsync(HttpMethod.Patch, "/v1/cluster/settings", """{"requestCostMax":5000000}""");
         TestNode follower = (await _cluster.FollowersAsync())[0];
         EtcdCaller etcd = Connect(follower);
         long before = await etcd.PutAsync("a", "v");

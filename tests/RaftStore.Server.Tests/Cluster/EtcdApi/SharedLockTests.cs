@@ -182,7 +182,7 @@ public sealed class SharedLockTests
         GrpcCaller etcd = cluster.Grpc();
         await LockAsync(etcd, await GrantAsync(etcd));
         long lease = await GrantAsync(etcd);
-        byte[] key = LockClaim.KeyOf(Bytes(Name).Span, lease);
+        byte[] key = Kv.Locks.LockClaim.KeyOf(Bytes(Name).Span, lease);
         using GrpcStream<LockRequest, LockResponse> call = etcd.Open(EtcdMethods.Lock, new LockRequest { Name = Bytes(Name), Lease = lease });
         call.Complete();
         await QueuedAsync(cluster, 2);

@@ -36,11 +36,11 @@ public sealed class SettingsCommandTests
     {
         using ScriptedServer server = new(_ => Reply.Json(200, Body));
 
-        Shell.Ran ran = await Shell.RunAsync(server, "settings", "set", "quotaBytes=1GiB", "historyAge=10m", "rangeKeysMax=7", "-o", "json");
+        Shell.Ran ran = await Shell.RunAsync(server, "settings", "set", "quotaBytes=1GiB", "historyAge=10m", "requestCostMax=7", "-o", "json");
 
         Assert.Equal((0, Body + "\n"), (ran.Code, ran.Text));
         Assert.Equal(("PATCH", "application/json"), (server.Requests[0].Method, server.Requests[0].Headers["Content-Type"]));
-        Assert.Equal("""{"quotaBytes":1073741824,"historyAge":"10m","rangeKeysMax":7}""", server.Requests[0].BodyText);
+        Assert.Equal("""{"quotaBytes":1073741824,"historyAge":"10m","requestCostMax":7}""", server.Requests[0].BodyText);
     }
 
     [Fact]

@@ -111,7 +111,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
             BackupComparison compared = await BackupComparison.ReadAsync(_client, [.. "app/"u8], backup, CancellationToken.None);
             await _client.PutAsync(key, "theirs");
 
-            Assert.Equal(isApplied, await steps.CommitAsync(compared.Changes, compared.Revision, CancellationToken.None) is not null);
+            Assert.Equal(isApplied, await steps.CommitAsync(new(session, keys), compared.Changes, compared.Revision, CancellationToken.None) is not null);
         }
     }
 
@@ -125,7 +125,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
         string[] then = await ListAsync();
         await _client.DeleteRangeAsync(App);
         await CompactAsync();
-        await KvctlAsync("settings", "set", "rangeKeysMax=600");
+        await KvctlAsync("settings", "set", "requestCostMax=600");
         await KvctlAsync("quota", "set", "app/", "--keys", $"{keys - 1}");
 
         Shell.Ran dryRun = await RevertAsync(to, answer: null, "--dry-run");

@@ -23,10 +23,17 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
             .Describe<Contracts.WatchMessage>("Watch for changes. The schema is that of an event's data", KeyQuery.Watch.Rows, "text/event-stream");
     }
 
-    private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request) =>
-        (Parse(context.Request.Headers, request.Target, out WatchQuery? query, out long? after, out TimeSpan progress)
-            ?? context.CheckSendBuffer()) is { } refused
-            ? new(refused) : SendAsync(context, watches.WatchAsync(request.Call, query!, after), progress);
+    private ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
+    {
+        Problem? refused = Parse(context.Request.Headers, request.Target, out WatchQuery? query, out long? after, out TimeSpan progress);
+        refused ??= context.CheckSendBuffer();
+        if (refused is not null)
+        {
+            return ValueTask.FromResult<Problem?>(refused);
+        }
+
+        return SendAsync(context, watches.WatchAsync(request.Call, query!, after), progress);
+    }
 
     /// <summary>Streams a watch until it ends. Keep parameters and locals few, because every idle watch holds them in memory.</summary>
     private async ValueTask<Problem?> SendAsync(HttpContext context, ValueTask<(WatchStream?, Problem?)> opening, TimeSpan progress)
@@ -40,17 +47,17 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
 
         try
         {
-            using CancellationTokenRegistration leaving = context.RequestAborted.UnsafeRegister(static left => ((WatchStream)left!).Cancel(), stream);
+            using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, host.Stopping);
             stream.Owner.MemoryOwner = ResponseMemoryLimiter.OwnerOf(context);
             common.Apply(context.Response);
             context.Response.BeginStream("text/event-stream");
             context.Response.Headers.CacheControl = "no-store";
             WatchWriter writer = new(context.Response.BodyWriter, stream);
+            WatchReader reader = new(stream);
             List<WatchMessage> messages = [];
             while (await writer.SendAsync(messages, host.Stopping) && !context.RequestAborted.IsCancellationRequested)
             {
-                messages.Clear();
-                await stream.ReadAsync(messages, progress, host.Stopping);
+                await reader.ReadAsync(messages, progress, end.Token);
                 if (messages.Count == 0 && stream.ResumeAt == 0 && stream.IsStalled)
                 {
                     // End the stream, because this node has stopped receiving changes. If a stalled node kept sending progress events, the client would never
@@ -110,8 +117,16 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Comm
             after = seen;
         }
 
-        KeyRange keys = Parameters.Key.Of(target) is { } key ? KeyRange.Only(key)
-            : start is null && end is null ? KeyRange.Prefix(Parameters.Prefix.Of(target) ?? []) : KeyQuery.RangeOf(target);
+        KeyRange keys = KeyQuery.RangeOf(target);
+        if (Parameters.Key.Of(target) is { } key)
+        {
+            keys = KeyRange.Only(key);
+        }
+        else if (start is null && end is null)
+        {
+            keys = KeyRange.Prefix(Parameters.Prefix.Of(target) ?? []);
+        }
+
         query = new WatchQuery(keys)
         {
             HasPuts = Parameters.Filter.Of(target) is not "delete",
