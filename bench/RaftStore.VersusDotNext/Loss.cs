@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 
 namespace RaftStore.VersusDotNext;
 
@@ -50,7 +49,7 @@ internal static class Loss
                     if (node.IsLeader)
                     {
                         await node.WriteAsync(next, CancellationToken.None);
-                        Console.WriteLine(writes ? next.ToString(CultureInfo.InvariantCulture) : StateMark + string.Join(' ', await AppliedAsync(node, next)));
+                        Console.WriteLine(writes ? next.ToString() : StateMark + string.Join(' ', await AppliedAsync(node, next)));
                     }
                 }
                 catch (Exception exception) when (exception is InvalidOperationException or TimeoutException or OperationCanceledException)
@@ -100,7 +99,7 @@ internal static class Loss
                         continue;
                     }
 
-                    last = long.Parse(line, CultureInfo.InvariantCulture);
+                    last = long.Parse(line);
                     if (acknowledged.Add(last) && acknowledged.Count == wanted)
                     {
                         enough.SetResult();
@@ -123,7 +122,7 @@ internal static class Loss
         return (acknowledged.Count, state is null ? null : acknowledged.Except(Numbers(state[StateMark.Length..])).Count());
     }
 
-    private static IEnumerable<long> Numbers(string text) => text.Split(' ').Select(number => long.Parse(number, CultureInfo.InvariantCulture));
+    private static IEnumerable<long> Numbers(string text) => text.Split(' ').Select(number => long.Parse(number));
 
     private static Process Start(string kind, int firstPort, int place, string directory, string role) => Process.Start(new ProcessStartInfo(
         Environment.ProcessPath!,

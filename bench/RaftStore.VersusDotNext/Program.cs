@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.VersusDotNext;
 
 const int FirstPort = 44100;
@@ -8,10 +7,10 @@ switch (args)
         await InDirectoryAsync(root => Speed.RunAsync(FirstPort, rounds: 5, seconds: 3, root));
         return 0;
     case ["loss", var kind, var trials]:
-        await InDirectoryAsync(root => Loss.RunAsync(kind, FirstPort, int.Parse(trials, CultureInfo.InvariantCulture), root));
+        await InDirectoryAsync(root => Loss.RunAsync(kind, FirstPort, int.Parse(trials), root));
         return 0;
     case ["node", var kind, var port, var place, var directory, var role]:
-        await Loss.ServeAsync(kind, int.Parse(port, CultureInfo.InvariantCulture), int.Parse(place, CultureInfo.InvariantCulture), directory, role == "writes");
+        await Loss.ServeAsync(kind, int.Parse(port), int.Parse(place), directory, role == "writes");
         return 0;
     default:
         Console.Error.WriteLine("Use 'speed', 'loss dotnext 20' or 'loss raftstore 20'.");

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Globalization;
 using System.Net;
 using RaftStore.Client;
 using StackExchange.Redis;
@@ -53,7 +52,7 @@ internal sealed class BurstComparison(int rounds)
         void Print(string name, Func<Bursts, double> figure)
         {
             (double x, double y) = (Median(ours.Select(figure)), Median(theirs.Select(figure)));
-            Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"| {name} | {x:F1} | {y:F1} | {x / y:F2} | {_mostConnections} |"));
+            Console.WriteLine($"| {name} | {x:F1} | {y:F1} | {x / y:F2} | {_mostConnections} |");
         }
 
         double Median(IEnumerable<double> times) => times.Skip(WarmUpSamples).Order().ElementAt(rounds * SamplesPerRound / 2);

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using dotnet_etcd;
 using Etcdserverpb;
 using Google.Protobuf;
@@ -21,7 +20,7 @@ internal sealed class ClientComparison(int rounds, TimeSpan roundTime)
     /// <summary>These rounds do not count. On two busy cores, the JIT compiler needs several seconds to optimize the client and a managed server.</summary>
     private const int WarmUpRounds = 3;
 
-    public static readonly string[] Keys = [.. Enumerable.Range(0, KeyCount).Select(key => string.Create(CultureInfo.InvariantCulture, $"bench/{key:D18}"))];
+    public static readonly string[] Keys = [.. Enumerable.Range(0, KeyCount).Select(key => $"bench/{key:D18}")];
     public static readonly string Value = new('v', 100);
 
     private int _holders;
@@ -119,9 +118,9 @@ internal sealed class ClientComparison(int rounds, TimeSpan roundTime)
         }
 
         (Figures x, Figures y) = (Median(a[WarmUpRounds..]), Median(b[WarmUpRounds..]));
-        Console.WriteLine(string.Create(CultureInfo.InvariantCulture,
+        Console.WriteLine(
             $"| {name} | {x.Rate:N0} | {y.Rate:N0} | {x.Rate / y.Rate:F2} | {x.Bytes:N0} | {y.Bytes:N0} | {x.Bytes / y.Bytes:F2} "
-            + $"| {x.ClientCpuUs:N0} + {x.NodesCpuUs:N0} | {y.ClientCpuUs:N0} + {y.NodesCpuUs:N0} |"));
+            + $"| {x.ClientCpuUs:N0} + {x.NodesCpuUs:N0} | {y.ClientCpuUs:N0} + {y.NodesCpuUs:N0} |");
     }
 
     private async Task<Figures> MeasureAsync(int callers, Cluster nodes, Func<int, Task> call)

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Runtime;
 using System.Runtime.InteropServices;
 using System.Text.Json;
@@ -12,7 +11,7 @@ if (args is not [string json, string output, string dataRoot, string port, strin
 }
 
 Settings settings = JsonSerializer.Deserialize<Settings>(json, Results.Json)!;
-int basePort = int.Parse(port, CultureInfo.InvariantCulture);
+int basePort = int.Parse(port);
 Store[] stores = [Store.RaftStore(server, basePort), .. etcd.Length > 0 ? [Store.Etcd(etcd, basePort + Store.PortCount)] : Array.Empty<Store>()];
 Part part = Enum.TryParse(mode, ignoreCase: true, out Part named) ? named : Part.Busy;
 stores = [.. stores.Select(store => store with { HasTls = part != Part.Busy || mode is "dotnet-clients", IsDelayed = part == Part.Cloud })];
@@ -91,7 +90,7 @@ return isComplete && !samples.Exists(sample => sample.Failure is not null && sam
 
 string Machine()
 {
-    string? cpu = File.ReadLines("/proc/cpuinfo").FirstOrDefault(line => line.StartsWith("model name", StringComparison.Ordinal))?.Split(':', 2)[1].Trim();
+    string? cpu = File.ReadLines("/proc/cpuinfo").FirstOrDefault(line => line.StartsWith("model name"))?.Split(':', 2)[1].Trim();
     return $"{Environment.ProcessorCount} cores ({cpu ?? RuntimeInformation.OSArchitecture.ToString()}), "
         + $"{GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / (double)(1 << 30):F0} GiB of memory, "
         + $"data on {new DriveInfo(Path.GetFullPath(dataRoot)).DriveFormat}, "

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using StackExchange.Redis;
 
 namespace RaftStore.VersusEtcd;
@@ -20,7 +19,7 @@ internal sealed class RedisProcess(string directory, int port) : IDisposable
         string? last = null;
         for (string? line; (line = await log.ReadLineAsync()) is not null; last = line)
         {
-            if (line.Contains("Ready to accept connections", StringComparison.Ordinal))
+            if (line.Contains("Ready to accept connections"))
             {
                 return;
             }
@@ -63,7 +62,7 @@ internal sealed class RedisProcess(string directory, int port) : IDisposable
     {
         string[] command =
         [
-            "redis-server", "--bind", "127.0.0.1", "--port", "0", "--tls-port", port.ToString(CultureInfo.InvariantCulture), "--save", "",
+            "redis-server", "--bind", "127.0.0.1", "--port", "0", "--tls-port", port.ToString(), "--save", "",
             "--tls-cert-file", Credentials.CertificateFile, "--tls-key-file", Credentials.KeyFile, "--tls-ca-cert-file", Credentials.CaFile,
             "--user", Credentials.User, "on", $">{_password}", "~*", "&*", "+@all",
         ];

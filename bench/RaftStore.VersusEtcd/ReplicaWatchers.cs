@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Net;
 using System.Text;
 using Grpc.Core;
@@ -45,8 +44,8 @@ internal sealed class ReplicaWatchers(Settings settings, Cluster voters, Cluster
         Console.WriteLine("| watchers | leader's CPU µs/put | ratio | each round | events delivered |\n| --- | --: | --: | --- | --: |");
         foreach ((string name, _, var rounds) in cases)
         {
-            Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"| {name} | {Median(rounds):F0} | {Median(rounds) / Median(cases[0].Rounds):F2} "
-                + $"| {string.Join(' ', rounds.Select(one => (long)one.CpuUs))} | {rounds.Sum(one => one.Events)} |"));
+            Console.WriteLine($"| {name} | {Median(rounds):F0} | {Median(rounds) / Median(cases[0].Rounds):F2} "
+                + $"| {string.Join(' ', rounds.Select(one => (long)one.CpuUs))} | {rounds.Sum(one => one.Events)} |");
         }
     }
 
@@ -132,7 +131,7 @@ internal sealed class ReplicaWatchers(Settings settings, Cluster voters, Cluster
         using StreamReader lines = new(stream);
         while (await lines.ReadLineAsync(end) is { } line)
         {
-            Interlocked.Add(ref _events, line.Contains("\"key\"", StringComparison.Ordinal) ? 1 : 0);
+            Interlocked.Add(ref _events, line.Contains("\"key\"") ? 1 : 0);
         }
 
         throw new IOException("A replica ended a watch.");

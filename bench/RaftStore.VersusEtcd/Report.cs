@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json;
 
 namespace RaftStore.VersusEtcd;
@@ -91,7 +90,7 @@ internal static class Report
     };
 
     public static string Number(double? value)
-        => value?.ToString(value switch { >= 100 => "N0", >= 10 => "N1", _ => "N2" }, CultureInfo.InvariantCulture) ?? "–";
+        => value?.ToString(value switch { >= 100 => "N0", >= 10 => "N1", _ => "N2" }) ?? "–";
 
     /// <summary>The versions and flags of the stores.</summary>
     public static string Flags(Results results)

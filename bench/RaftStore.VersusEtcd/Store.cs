@@ -31,7 +31,7 @@ internal sealed record Store(string Name, string Version, string[] Command, int 
 
     public static Store RaftStore(string path, int basePort)
     {
-        string[] command = path.EndsWith(".dll", StringComparison.Ordinal) ? ["dotnet", path] : [Path.GetFullPath(path)];
+        string[] command = path.EndsWith(".dll") ? ["dotnet", path] : [Path.GetFullPath(path)];
         string build = command.Length > 1 || File.Exists($"{path}.dll") ? "JIT" : "native";
         return new("RaftStore", $"{VersionOf(command)} ({build})", command, basePort, (store, node, data) =>
         [

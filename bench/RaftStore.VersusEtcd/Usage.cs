@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Runtime.InteropServices;
 
 namespace RaftStore.VersusEtcd;
@@ -25,5 +24,5 @@ internal readonly record struct Usage(double Seconds, double CpuMs, double Memor
     public static extern void FlushDisks();
 
     private static long MachineWrittenKiB() => long.Parse(
-        File.ReadLines("/proc/vmstat").First(line => line.StartsWith("pgpgout ", StringComparison.Ordinal)).Split(' ')[1], CultureInfo.InvariantCulture);
+        File.ReadLines("/proc/vmstat").First(line => line.StartsWith("pgpgout ")).Split(' ')[1]);
 }

@@ -106,7 +106,7 @@ internal static class ParseErrors
         };
 
     private static string UnknownCommand(string word, Command parent) =>
-        parent.Name == "settings" && word.Contains('=', StringComparison.Ordinal) ? $"to change a setting, use kvctl settings set {word}"
+        parent.Name == "settings" && word.Contains('=') ? $"to change a setting, use kvctl settings set {word}"
         : parent.Name == "settings" ? $"unknown command '{word}'; kvctl settings shows them all, kvctl settings set NAME=VALUE changes one"
         : parent.Name == "chaos" && word is "kill" or "pause" ? $"to {word} a node, use scripts/cluster.sh {word} NODE"
         : $"unknown command '{word}'" + Suggest(word, parent.Subcommands.Select(known => known.Name), parent.Name);
@@ -143,7 +143,7 @@ internal static class ParseErrors
 
     /// <summary>Finds a mistyped option such as <c>--prve</c>, which the parser would accept as a value. Arguments after <c>--</c> are not checked.</summary>
     private static string? MistypedOption(ParseResult parsed) => parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash)
-        .FirstOrDefault(token => token.Type == TokenType.Argument && (token.Value.StartsWith("--", StringComparison.Ordinal)
+        .FirstOrDefault(token => token.Type == TokenType.Argument && (token.Value.StartsWith("--")
             || (parsed.CommandResult.Command.Name is "txn" or "list" && token.Value is ['-', (>= 'a' and <= 'z') or (>= 'A' and <= 'Z'), ..])))?.Value
         .Split('=')[0];
 

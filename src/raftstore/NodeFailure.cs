@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
@@ -68,8 +67,8 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
             KvInvariantException => From(cause).Line,
             _ => $"{cause.GetType().Name}: {cause.Message.TrimEnd('.')}. This is a bug; please report it with the log.",
         };
-        return string.Create(CultureInfo.InvariantCulture,
+        return
             $"{failed.Message}: {advice} If the other members work, replace this one. If all stop at this entry, give it up: stop them, run "
-            + $"'raftstore recover --data DIR --before-entry {failed.Entry.Index} --dry-run'. See 'An entry cannot be applied' in docs/troubleshooting.md.");
+            + $"'raftstore recover --data DIR --before-entry {failed.Entry.Index} --dry-run'. See 'An entry cannot be applied' in docs/troubleshooting.md.";
     }
 }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Runtime.InteropServices;
 using RaftStore.Node;
 
@@ -53,7 +52,7 @@ internal sealed partial class ProcessTuning : IProcessTuning
             {
                 // Ignore failures: changing the policy may be forbidden, or the thread may have just ended.
                 int priority = 0;
-                _ = SetPolicy(int.Parse(Path.GetFileName(thread), CultureInfo.InvariantCulture), isBatch ? BatchPolicy : OtherPolicy, ref priority);
+                _ = SetPolicy(int.Parse(Path.GetFileName(thread)), isBatch ? BatchPolicy : OtherPolicy, ref priority);
             }
 
             IsBatch = isBatch;

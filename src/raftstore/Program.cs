@@ -172,7 +172,7 @@ internal static partial class Program
     {
         try
         {
-            return Environment.StackTrace.Contains("Thread.StartCore(", StringComparison.Ordinal);
+            return Environment.StackTrace.Contains("Thread.StartCore(");
         }
         catch (OutOfMemoryException)
         {

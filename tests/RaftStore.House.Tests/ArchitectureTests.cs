@@ -45,7 +45,7 @@ public sealed class ArchitectureTests
     [Fact]
     public void Api_NodeHost_IsNotUsed()
     {
-        IType[] api = [.. TypesOf("RaftStore.Server").Where(type => type.FullName.StartsWith("RaftStore.Server.Api.", StringComparison.Ordinal))];
+        IType[] api = [.. TypesOf("RaftStore.Server").Where(type => type.FullName.StartsWith("RaftStore.Server.Api."))];
 
         Assert.NotEmpty(api);
         Assert.NotEmpty(Uses(TypesOf("RaftStore.Services"), NodeHost));

@@ -29,7 +29,7 @@ public sealed class BuildProgressTests
         {
             report = await process.StandardError.ReadLineAsync(TestContext.Current.CancellationToken);
         }
-        while (report?.EndsWith("restoring packages", StringComparison.Ordinal) == true);
+        while (report?.EndsWith("restoring packages") == true);
 
         process.StandardInput.Close();
 

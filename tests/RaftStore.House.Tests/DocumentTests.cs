@@ -26,7 +26,7 @@ public sealed class DocumentTests
 
         Rule.AssertNone(
             Repository.Files(".cs", ".sh", ".md", ".csproj", ".props", ".proto")
-            .Where(path => !path.StartsWith("tests/RaftStore.House.Tests/", StringComparison.Ordinal))
+            .Where(path => !path.StartsWith("tests/RaftStore.House.Tests/"))
             .SelectMany(path => Markdown.DocumentNames(Repository.Read(path)).Where(name => !documents.Contains(name)).Select(name => $"{path}: {name}")));
     }
 
@@ -35,19 +35,19 @@ public sealed class DocumentTests
     {
         (string sidebar, string decisions) = (Repository.Read("docs/site/toc.yml"), Repository.Read("docs/adr/README.md"));
 
-        Rule.AssertNone(Repository.Files(".md").Where(path => path.StartsWith("docs/", StringComparison.Ordinal)
-            && !sidebar.Contains($"href: ../{path["docs/".Length..]}", StringComparison.Ordinal)
-            && !(path.StartsWith("docs/adr/", StringComparison.Ordinal) && decisions.Contains($"({Path.GetFileName(path)})", StringComparison.Ordinal))));
+        Rule.AssertNone(Repository.Files(".md").Where(path => path.StartsWith("docs/")
+            && !sidebar.Contains($"href: ../{path["docs/".Length..]}")
+            && !(path.StartsWith("docs/adr/") && decisions.Contains($"({Path.GetFileName(path)})"))));
     }
 
     [Fact]
     public void Verification_EveryNamedTest_Exists()
     {
-        string tests = string.Concat(Repository.Files(".cs").Where(path => path.StartsWith("tests/", StringComparison.Ordinal)).Select(Repository.Read));
+        string tests = string.Concat(Repository.Files(".cs").Where(path => path.StartsWith("tests/")).Select(Repository.Read));
         string[] named = [.. TestName.Matches(Repository.Read("docs/verification.md")).Select(match => match.Groups["name"].Value).Distinct()];
 
         Assert.True(named.Length > 50, $"only {named.Length} tests are named");
-        Rule.AssertNone(named.Where(name => !tests.Contains($" {name}(", StringComparison.Ordinal)));
+        Rule.AssertNone(named.Where(name => !tests.Contains($" {name}(")));
     }
 
     [Fact]

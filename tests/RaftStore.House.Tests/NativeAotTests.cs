@@ -38,7 +38,7 @@ public sealed class NativeAotTests
     {
         IEnumerable<string> found =
             from path in Repository.Files(".cs", ".csproj", ".props", ".targets", ".rsp", ".editorconfig", ".globalconfig")
-            where path.StartsWith("src/", StringComparison.Ordinal) || !path.Contains('/', StringComparison.Ordinal)
+            where path.StartsWith("src/") || !path.Contains('/')
             let matches = Silences.Matches(Repository.Read(path))
             where matches.Count > 0
             select $"{path}: {string.Join(", ", matches.Select(match => match.Value))}";

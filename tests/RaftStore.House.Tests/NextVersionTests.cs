@@ -15,7 +15,7 @@ public sealed class NextVersionTests
             foreach (string hunk in file.Split("\n@@")[1..])
             {
                 IEnumerable<string> before = hunk.Split('\n')[1..].Where(line => line is [' ' or '-', ..]).Select(line => line[1..]);
-                Assert.Contains(string.Join('\n', before), source, StringComparison.Ordinal);
+                Assert.Contains(string.Join('\n', before), source);
             }
         }
     }

@@ -31,7 +31,7 @@ public sealed class PlainLineTests
 
     private static void AssertAtMost(int limit, Func<string, int> countIn)
     {
-        int count = Repository.Files(".cs").Where(path => path.StartsWith("src/", StringComparison.Ordinal)).Select(Repository.Read).Sum(countIn);
+        int count = Repository.Files(".cs").Where(path => path.StartsWith("src/")).Select(Repository.Read).Sum(countIn);
 
         Assert.True(count <= limit, $"There are {count} such lines, but the limit is {limit}. Write one step in each line, and decide with an if.");
         Assert.True(count >= limit - MaxSlack, $"There are only {count} such lines now. Lower the limit in this test from {limit} to {count}.");

@@ -17,7 +17,7 @@ public sealed class ProjectReferenceTests
         IEnumerable<string> actual =
             from project in SourceProject.All
             from reference in project.References
-            select $"{project.Name} -> {reference}".Replace("RaftStore.", "", StringComparison.Ordinal);
+            select $"{project.Name} -> {reference}".Replace("RaftStore.", "");
 
         Assert.Equal(actual.Order(StringComparer.Ordinal), drawn.Order(StringComparer.Ordinal));
     }
@@ -29,7 +29,7 @@ public sealed class ProjectReferenceTests
         string solution = Repository.Read("RaftStore.sln").Replace('\\', '/');
 
         Assert.All(
-            Repository.Files(".csproj").Where(path => !path.StartsWith("samples/", StringComparison.Ordinal)),
-            path => Assert.Contains($"\"{path}\"", solution, StringComparison.Ordinal));
+            Repository.Files(".csproj").Where(path => !path.StartsWith("samples/")),
+            path => Assert.Contains($"\"{path}\"", solution));
     }
 }

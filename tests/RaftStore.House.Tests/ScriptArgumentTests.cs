@@ -33,7 +33,7 @@ public sealed class ScriptArgumentTests : IDisposable
         (int code, string said) = await RunAsync(script, arguments);
 
         Assert.True(code == 2, $"{code}: {said}");
-        Assert.Contains(arguments[^1], said, StringComparison.Ordinal);
+        Assert.Contains(arguments[^1], said);
     }
 
     [Theory]

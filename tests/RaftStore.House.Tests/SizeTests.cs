@@ -13,16 +13,16 @@ public sealed class SizeTests
     public void Lines_Length_IsWithinLimit()
     {
         Rule.AssertNone(
-            Repository.Files(".cs", ".js", ".css").Where(path => !path.Contains("/vendor/", StringComparison.Ordinal))
+            Repository.Files(".cs", ".js", ".css").Where(path => !path.Contains("/vendor/"))
             .SelectMany(path => LongLines(Repository.Read(path)).Select(line => $"{path}:{line}: above {MaxLineCharacters} characters")));
     }
 
     [Fact]
     public void UnsafeCode_OfTheStateMachine_IsInOneFile()
     {
-        IEnumerable<string> files = Repository.Files(".cs").Where(path => path.StartsWith("src/RaftStore.Kv/", StringComparison.Ordinal));
+        IEnumerable<string> files = Repository.Files(".cs").Where(path => path.StartsWith("src/RaftStore.Kv/"));
 
-        Assert.Equal(["src/RaftStore.Kv/Memory/NativeSegment.cs"], files.Where(path => Repository.Read(path).Contains(" unsafe ", StringComparison.Ordinal)));
+        Assert.Equal(["src/RaftStore.Kv/Memory/NativeSegment.cs"], files.Where(path => Repository.Read(path).Contains(" unsafe ")));
     }
 
     // --help prints the comment at the top of a script.

@@ -35,7 +35,7 @@ public sealed class WordTests
     [InlineData("src/RaftStore.Node/")]
     public void DeterministicProjects_WallClock_IsNeverUsed(string directory)
     {
-        string[] files = [.. Repository.Files(".cs").Where(path => path.StartsWith(directory, StringComparison.Ordinal))];
+        string[] files = [.. Repository.Files(".cs").Where(path => path.StartsWith(directory))];
 
         Assert.NotEmpty(files);
         Rule.AssertNone(Find(files, WallClock, codeOnly: true));
@@ -49,20 +49,20 @@ public sealed class WordTests
 
     [Fact]
     public void Source_CallsHidingSyncErrors_AreAbsent()
-        => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("src/", StringComparison.Ordinal))
+        => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("src/"))
             .Except(["src/RaftStore.Storage/Files/PortableFileSystem.cs"]), SwallowsSyncErrors, codeOnly: true));
 
     // ClientTls needs the callback to learn a client's CA, and TrustAnchors to trust an intermediate one. ClientTlsTests and PeerTlsTests show
     // that they refuse foreign, forged, expired and missing certificates.
     [Fact]
     public void Source_SkippedCertificateChecks_AreAbsent()
-        => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("src/", StringComparison.Ordinal))
+        => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("src/"))
             .Except(["src/RaftStore.Server/Connections/ClientTls.cs", "src/RaftStore.Contracts/Tls/TrustAnchors.cs"]), SkipsCertificates, codeOnly: true));
 
     // The simulator's clients wait in virtual time.
     [Fact]
     public void Tests_Sleeping_IsAbsent()
-        => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("tests/", StringComparison.Ordinal))
+        => Rule.AssertNone(Find(Repository.Files(".cs").Where(path => path.StartsWith("tests/"))
             .Except(["tests/RaftStore.Simulation/Tenants/ClientContext.cs"]), Sleeps, codeOnly: true));
 
     [Fact]
@@ -70,7 +70,7 @@ public sealed class WordTests
 
     [Fact]
     public void Source_Classes_AreSealed()
-        => Rule.AssertNone(Repository.Files(".cs").Where(path => path.StartsWith("src/", StringComparison.Ordinal))
+        => Rule.AssertNone(Repository.Files(".cs").Where(path => path.StartsWith("src/"))
             .SelectMany(path => CSharpSource.UnsealedClasses(Repository.Read(path)).Select(name => $"{path}: {name}")));
 
     [Theory]

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Globalization;
 using System.Net.Http.Json;
 using System.Text.Json;
 using Grpc.Core;
@@ -45,7 +44,7 @@ internal sealed class AccountClient : IDisposable
     /// <summary>The metrics that have no labels.</summary>
     public async Task<Dictionary<string, double>> MetricsAsync() =>
         (await _http.GetStringAsync("/metrics")).Split('\n').Select(line => line.Split(' ')).Where(words => words.Length == 2 && !words[0].Contains('{'))
-            .ToDictionary(words => words[0], words => double.Parse(words[1], CultureInfo.InvariantCulture));
+            .ToDictionary(words => words[0], words => double.Parse(words[1]));
 
     /// <summary>Sends a request to the HTTP API, and returns before the response's body is read.</summary>
     /// <exception cref="HttpRequestException">The status is not 2xx. The message has the body.</exception>

@@ -50,7 +50,7 @@ public static class MutantList
         for (int i = 0; i < lines.Length; i++)
         {
             string line = lines[i];
-            if (line.StartsWith(HeadOfMutant, StringComparison.Ordinal))
+            if (line.StartsWith(HeadOfMutant))
             {
                 drafts.Add(new Draft { Name = line[HeadOfMutant.Length..].Trim() });
             }
@@ -75,7 +75,7 @@ public static class MutantList
 
         public bool TryTake(string line)
         {
-            if (line.StartsWith(HeadOfEdit, StringComparison.Ordinal))
+            if (line.StartsWith(HeadOfEdit))
             {
                 _edits.Add((line[HeadOfEdit.Length..].Trim(), [], []));
                 return true;
@@ -91,7 +91,7 @@ public static class MutantList
             string? lack = Name.Length == 0 || !Name.All(letter => letter is '-' or (>= 'a' and <= 'z')) ? "a name in lower-case letters and hyphens"
                 : _incident.Count == 0 ? "a sentence that says what happened"
                 : edits.Length == 0 || edits.Any(edit => edit.Original.Length == 0 || edit.Original == edit.Replacement) ? "a change"
-                : !edits.Any(edit => edit.Replacement.Contains(condition, StringComparison.Ordinal)) ? condition
+                : !edits.Any(edit => edit.Replacement.Contains(condition)) ? condition
                 : null;
             return lack is null
                 ? new KnownMutant(Name, string.Join(' ', _incident), edits, _test, _scenario, _seed)
@@ -100,20 +100,20 @@ public static class MutantList
 
         private bool TryTakeHead(string line)
         {
-            if (line.StartsWith(HeadOfTest, StringComparison.Ordinal))
+            if (line.StartsWith(HeadOfTest))
             {
                 string[] words = line[HeadOfTest.Length..].Split(' ', StringSplitOptions.RemoveEmptyEntries);
                 _test = words.Length == 2 ? new NamedTest(words[0], words[1]) : null;
                 return _test is not null;
             }
 
-            if (line.StartsWith(HeadOfScenario, StringComparison.Ordinal))
+            if (line.StartsWith(HeadOfScenario))
             {
                 _scenario = line[HeadOfScenario.Length..].Trim();
                 return true;
             }
 
-            if (line.StartsWith(HeadOfSeed, StringComparison.Ordinal))
+            if (line.StartsWith(HeadOfSeed))
             {
                 return ulong.TryParse(line[HeadOfSeed.Length..], NumberStyles.None, CultureInfo.InvariantCulture, out _seed);
             }

@@ -25,8 +25,8 @@ public static class SeedRecord
     {
         List<string> lines = [.. list.Split('\n')];
         int head = lines.IndexOf($"= {mutant}");
-        int edit = lines.FindIndex(head, line => line.StartsWith("@@ ", StringComparison.Ordinal));
-        int old = lines.FindIndex(head, edit - head, line => line.StartsWith("seed: ", StringComparison.Ordinal));
+        int edit = lines.FindIndex(head, line => line.StartsWith("@@ "));
+        int old = lines.FindIndex(head, edit - head, line => line.StartsWith("seed: "));
         if (old >= 0)
         {
             lines[old] = $"seed: {seed}";

@@ -33,7 +33,7 @@ public static class Weaver
         SortedDictionary<string, string> woven = new(StringComparer.Ordinal);
         foreach (string path in mutants.SelectMany(mutant => mutant.Edits).Select(edit => edit.Path).Distinct())
         {
-            if (path.StartsWith(prefix, StringComparison.Ordinal))
+            if (path.StartsWith(prefix))
             {
                 woven[path[prefix.Length..]] = Weave(path, File.ReadAllText(Path.Combine(repository, path)), mutants);
             }
@@ -98,7 +98,7 @@ public static class Weaver
 
     private static IEnumerable<int> Occurrences(string source, string original)
     {
-        for (int at = source.IndexOf(original, StringComparison.Ordinal); at >= 0; at = source.IndexOf(original, at + 1, StringComparison.Ordinal))
+        for (int at = source.IndexOf(original); at >= 0; at = source.IndexOf(original, at + 1))
         {
             int end = at + original.Length;
             if ((at == 0 || source[at - 1] == '\n') && (end == source.Length || source[end] == '\n'))

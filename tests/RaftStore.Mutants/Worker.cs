@@ -56,12 +56,12 @@ internal sealed class Worker(string repository, string program) : IDisposable
                 return null;
             }
 
-            if (line.StartsWith(ExitLine, StringComparison.Ordinal))
+            if (line.StartsWith(ExitLine))
             {
                 return failure ?? line;
             }
 
-            if (line.StartsWith("FAILED: ", StringComparison.Ordinal) || line.EndsWith("[FAIL]", StringComparison.Ordinal))
+            if (line.StartsWith("FAILED: ") || line.EndsWith("[FAIL]"))
             {
                 failure ??= line.Trim();
             }

@@ -14,10 +14,10 @@ public sealed class DocumentsTests(OneNode node) : IClassFixture<OneNode>
     {
         string[] lines = Lines();
 
-        Assert.All(ProblemType.All, type => Assert.Contains(lines, line => line.StartsWith($"| {type.Status} | `{type.Name}` |", StringComparison.Ordinal)));
+        Assert.All(ProblemType.All, type => Assert.Contains(lines, line => line.StartsWith($"| {type.Status} | `{type.Name}` |")));
         Assert.Equal(ProblemType.All.Count,
-            lines.Count(line => line.Length > 5 && line.StartsWith("| ", StringComparison.Ordinal) && char.IsAsciiDigit(line[2])
-            && line[5..].StartsWith(" | `", StringComparison.Ordinal)));
+            lines.Count(line => line.Length > 5 && line.StartsWith("| ") && char.IsAsciiDigit(line[2])
+            && line[5..].StartsWith(" | `")));
     }
 
     [Fact]
@@ -27,7 +27,7 @@ public sealed class DocumentsTests(OneNode node) : IClassFixture<OneNode>
 
         foreach (Parameter parameter in typeof(Parameters).GetFields().Select(field => field.GetValue(null)).OfType<Parameter>())
         {
-            Assert.Contains(parameter.Name, document, StringComparison.Ordinal);
+            Assert.Contains(parameter.Name, document);
         }
     }
 
@@ -36,16 +36,16 @@ public sealed class DocumentsTests(OneNode node) : IClassFixture<OneNode>
     {
         IEnumerable<string> rows = MappedRoute.Of(node.Server)
             .Where(route => route.Etcd is null && route.Policy.MetricName != "etcd" && !(route.Policy.IsOnMetricsPort && route.Path.LastIndexOf('/') > 0))
-            .Select(route => $"| `{route.Path.Replace("**", "", StringComparison.Ordinal)}` | {string.Join(", ", route.Methods)} | "
+            .Select(route => $"| `{route.Path.Replace("**", "")}` | {string.Join(", ", route.Methods)} | "
                 + $"{NameOf(route.Policy.NodeState)} | {(route.Permission == RequiredPermission.None ? "" : NameOf(route.Permission))} |");
 
-        IEnumerable<string> table = Lines().SkipWhile(line => !line.StartsWith("| path | methods |", StringComparison.Ordinal)).Skip(2);
+        IEnumerable<string> table = Lines().SkipWhile(line => !line.StartsWith("| path | methods |")).Skip(2);
 
         Assert.Equal(rows.Order(StringComparer.Ordinal), table.TakeWhile(line => line.Length > 0).Order(StringComparer.Ordinal));
     }
 
     private static string NameOf(RequiredPermission permission) =>
-        permission.ToString().Replace(", OrSelf", ", or none to change your own password", StringComparison.Ordinal).ToLowerInvariant();
+        permission.ToString().Replace(", OrSelf", ", or none to change your own password").ToLowerInvariant();
 
     private static string NameOf(RequiredNodeState state) => state switch
     {

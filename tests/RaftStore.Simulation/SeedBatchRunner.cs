@@ -26,7 +26,7 @@ internal sealed class SeedBatchRunner(TextWriter output, TextWriter progress, Fu
 
     private int Failures => _done.Count(done => done.Result.Failure is not null);
 
-    private string Speed => string.Create(CultureInfo.InvariantCulture, $"{VirtualMs / Math.Max(1.0, _watch.ElapsedMilliseconds):F0} x real time");
+    private string Speed => $"{VirtualMs / Math.Max(1.0, _watch.ElapsedMilliseconds):F0} x real time";
 
     /// <summary>Runs <paramref name="count"/> seeds of the first scenario, and of the others in proportion.</summary>
     /// <returns>0 on success; 6 if a seed broke a rule, or if enough seeds missed a coverage point.</returns>
@@ -50,9 +50,9 @@ internal sealed class SeedBatchRunner(TextWriter output, TextWriter progress, Fu
         defects.ForEach(output.WriteLine);
         output.WriteLine(Failures > 0
             ? $"{Failures} of {runs.Count} runs failed"
-            : string.Create(CultureInfo.InvariantCulture,
+            :
                 $"every rule held in {runs.Count} runs: {VirtualMs / 1000} virtual seconds in {_watch.Elapsed.TotalSeconds:F1} s, {Speed} "
-                + $"on {Environment.ProcessorCount} cores"));
+                + $"on {Environment.ProcessorCount} cores");
         return defects.Count == 0 ? 0 : 6;
     }
 

@@ -50,11 +50,10 @@ public static class SpeedBenchmark
 
         double seconds = watch.Elapsed.TotalSeconds;
         double cpuSeconds = (Process.GetCurrentProcess().TotalProcessorTime - cpuBefore).TotalSeconds;
-        output.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
+        output.WriteLine(
             $"{Machines} nodes, {operations * 1000.0 / virtualMs:F0} operations per virtual second, {count} runs, one thread: {virtualMs / 1000.0:F0} "
                 + $"virtual seconds in {seconds:F2} s, {virtualMs / 1000.0 / seconds:F0} x real time ({cpuSeconds:F2} s of CPU: "
-                + $"{virtualMs / 1000.0 / cpuSeconds:F0} x)"));
+                + $"{virtualMs / 1000.0 / cpuSeconds:F0} x)");
         return failed == 0 ? 0 : 6;
     }
 

@@ -16,22 +16,20 @@ public static class TracePrinter
     public static int Print(ulong seed, FaultProfile profile, TextWriter output, Func<Action<string>, SimulationResult> run)
     {
         output.WriteLine(
-            string.Create(CultureInfo.InvariantCulture,
             $"seed {seed}: {profile.Machines} {(profile.Machines == 1 ? "machine" : "machines")} with simulated disks, network and "
-            + $"clocks, called by their ids in the cluster"));
+            + $"clocks, called by their ids in the cluster");
         output.WriteLine($"faults and sizes: {Describe(profile)}");
         SimulationResult result = run(output.WriteLine);
         WorkloadCounts counts = result.Counts;
         if (counts.Total > 0)
         {
-            output.WriteLine(string.Create(
-                CultureInfo.InvariantCulture,
+            output.WriteLine(
                 $"clients: {counts.WritesApplied} writes applied, {counts.WritesNotApplied} not applied, {counts.WritesUnknown} with an unknown outcome; "
-                    + $"{counts.ReadsCompleted} reads served, {counts.ReadsRefused} refused"));
+                    + $"{counts.ReadsCompleted} reads served, {counts.ReadsRefused} refused");
         }
 
         output.WriteLine(result.BrokenRule is null
-            ? string.Create(CultureInfo.InvariantCulture, $"every rule held for {result.VirtualMs / 1000.0:F1} virtual seconds")
+            ? $"every rule held for {result.VirtualMs / 1000.0:F1} virtual seconds"
             : $"FAILED: {result.BrokenRule}");
         output.WriteLine($"trace hash: {result.TraceHash}");
         return result.Failure is null ? 0 : 6;
@@ -40,7 +38,7 @@ public static class TracePrinter
     /// <summary>Describes a profile in words.</summary>
     public static string Describe(FaultProfile profile)
     {
-        IEnumerable<string> faults = Fault.All.Where(profile.Has).Select(fault => FormattableString.Invariant($"{fault} ({profile.MeanMs(fault)} ms)"));
+        IEnumerable<string> faults = Fault.All.Where(profile.Has).Select(fault => $"{fault} ({profile.MeanMs(fault)} ms)");
         return string.Join(", ", faults.Append(DescribeSettings(profile)));
     }
 

@@ -30,6 +30,10 @@ public static class Eventually
         }
     }
 
+    /// <summary>Returns once a condition holds that needs no request.</summary>
+    public static Task HoldsAsync(string what, Func<bool> condition, Func<string>? details = null, TimeSpan? deadline = null) =>
+        HoldsAsync(what, () => Task.FromResult(condition()), details, deadline);
+
     /// <summary>Blocks until a condition on this process's own state holds.</summary>
     public static void True(Func<bool> condition, string expectation)
         => Assert.True(SpinWait.SpinUntil(condition, Deadline), $"Not within {Deadline.TotalSeconds} s: {expectation}");

@@ -33,7 +33,7 @@ public static class Repository
     {
         foreach (FileInfo file in directory.EnumerateFiles())
         {
-            if (endings.Any(ending => file.Name.EndsWith(ending, StringComparison.Ordinal)))
+            if (endings.Any(ending => file.Name.EndsWith(ending)))
             {
                 found.Add(Path.GetRelativePath(Root, file.FullName).Replace('\\', '/'));
             }

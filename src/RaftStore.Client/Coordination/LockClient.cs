@@ -78,8 +78,15 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         HeldLock? held = null;
         try
         {
-            token = token > 0 || wait <= TimeSpan.Zero ? token : await WaitAsync(name, claim, wait, caller).ConfigureAwait(false);
-            held = token > 0 && await claim.TryActivateAsync(caller).ConfigureAwait(false) ? new HeldLock(new Fence(name, token), claim) : null;
+            if (token == 0 && wait > TimeSpan.Zero)
+            {
+                token = await WaitAsync(name, claim, wait, caller).ConfigureAwait(false);
+            }
+
+            if (token > 0 && await claim.TryActivateAsync(caller).ConfigureAwait(false))
+            {
+                held = new HeldLock(new Fence(name, token), claim);
+            }
         }
         finally
         {

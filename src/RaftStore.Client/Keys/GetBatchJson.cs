@@ -48,16 +48,35 @@ internal static class GetBatchJson
     private static StoreEntry ReadItem(ref Utf8JsonReader json, ByteSequence key)
     {
         byte[] value = [];
-        (long created, long modified, long version, long lease) = (0, 0, 0, 0);
+        long created = 0;
+        long modified = 0;
+        long version = 0;
+        long lease = 0;
         while (json.Read() && json.TokenType == JsonTokenType.PropertyName)
         {
             ReadOnlySpan<byte> name = json.ValueSpan;
             json.Read();
-            value = name.SequenceEqual("value"u8) ? json.GetBytesFromBase64() : value;
-            created = name.SequenceEqual("createRevision"u8) ? json.GetInt64() : created;
-            modified = name.SequenceEqual("modRevision"u8) ? json.GetInt64() : modified;
-            version = name.SequenceEqual("version"u8) ? json.GetInt64() : version;
-            lease = name.SequenceEqual("lease"u8) ? long.Parse(json.ValueSpan, CultureInfo.InvariantCulture) : lease;
+            if (name.SequenceEqual("value"u8))
+            {
+                value = json.GetBytesFromBase64();
+            }
+            else if (name.SequenceEqual("createRevision"u8))
+            {
+                created = json.GetInt64();
+            }
+            else if (name.SequenceEqual("modRevision"u8))
+            {
+                modified = json.GetInt64();
+            }
+            else if (name.SequenceEqual("version"u8))
+            {
+                version = json.GetInt64();
+            }
+            else if (name.SequenceEqual("lease"u8))
+            {
+                lease = long.Parse(json.ValueSpan, CultureInfo.InvariantCulture);
+            }
+
             json.Skip();
         }
 

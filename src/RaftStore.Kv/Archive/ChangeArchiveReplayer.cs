@@ -41,7 +41,9 @@ public sealed class ChangeArchiveReplayer
     /// <param name="target">Where to stop; at or after the store's state.</param>
     public ChangeArchiveReplayer(KvStore store, ReplayTarget target)
     {
-        (_store, _state, _target) = (store, store.State, target);
+        _store = store;
+        _state = store.State;
+        _target = target;
         _tablesIndex = _state.AppliedIndex;
         _covered = _state.Revision;
         _applied = _state.Revision;

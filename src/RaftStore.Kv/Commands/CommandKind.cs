@@ -61,8 +61,11 @@ internal sealed class CommandKind<TCommand> : CommandKind
     {
         string? error = TCommand.Read(bytes, out TCommand command);
         KvInvariant.Check(error is null, "an unchecked command reached the state machine");
-        return entry.Permissions.IsUnrestricted || command.IsAllowed(entry.Permissions, entry.State)
-            ? command.Apply(entry)
-            : entry.Unchanged(entry.Permissions.IsAuthenticated ? KvStatus.Forbidden : KvStatus.Unauthenticated);
+        if (entry.Permissions.IsUnrestricted || command.IsAllowed(entry.Permissions, entry.State))
+        {
+            return command.Apply(entry);
+        }
+
+        return entry.Unchanged(entry.Permissions.IsAuthenticated ? KvStatus.Forbidden : KvStatus.Unauthenticated);
     }
 }

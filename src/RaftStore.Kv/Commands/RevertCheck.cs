@@ -35,9 +35,15 @@ internal sealed class RevertCheck(ApplyContext entry, long unchangedSince)
         }
         else if (IsReverted(target, current))
         {
-            _refusal = !entry.Permissions.MayWrite(current.Key) ? entry.Unchanged(KvStatus.Forbidden)
-                : target is { } old && (old.Key.Length > _state.Limits.MaxKeyBytes || old.AsSpan().ValueLength > _state.Limits.MaxValueBytes)
-                    ? entry.Unchanged(KvStatus.TooLarge) : null;
+            if (!entry.Permissions.MayWrite(current.Key))
+            {
+                _refusal = entry.Unchanged(KvStatus.Forbidden);
+            }
+            else if (target is { } old && (old.Key.Length > _state.Limits.MaxKeyBytes || old.AsSpan().ValueLength > _state.Limits.MaxValueBytes))
+            {
+                _refusal = entry.Unchanged(KvStatus.TooLarge);
+            }
+
             Count(current.Key, current.IsTombstone ? 0 : current.StoredBytes, target?.StoredBytes ?? 0);
         }
 

@@ -55,7 +55,12 @@ public static class WatchHistory
             return doneBytes + messageBytes <= maxBytes || into.Count == 0;
         });
 
-        return !TryEndMessage() ? (message.Revision - 1, into.Count == 0 ? messageBytes : 0) : (isComplete ? reader.View.Revision : message.Revision, 0);
+        if (!TryEndMessage())
+        {
+            return (message.Revision - 1, into.Count == 0 ? messageBytes : 0);
+        }
+
+        return (isComplete ? reader.View.Revision : message.Revision, 0);
 
         bool TryEndMessage()
         {

@@ -26,10 +26,12 @@ internal sealed class AccessControlMiddleware(
         problem = rateLimited ?? problem ?? permissions.Check(new ServiceCallContext(caller, request.Permission));
         if (request.Policy.DefersAuthentication && problem?.Type == ProblemType.Unauthenticated)
         {
-            (caller, problem) = (caller with { Refusal = problem }, null);
+            caller = caller with { Refusal = problem };
+            problem = null;
         }
 
-        (request.Caller, request.Fairness) = (caller, fairness);
+        request.Caller = caller;
+        request.Fairness = fairness;
         if (log is null || request.Policy.IsUnmetered)
         {
             return problem;

@@ -91,7 +91,12 @@ internal sealed class BodyReader(MemoryBudget budget)
             long length = memory.SentBytes = body.Length + read.Buffer.Length;
             long capacityBytes = context.Request.ContentLength ?? (long)BitOperations.RoundUpToPowerOf2((ulong)length);
             Problem? tooLong = await policy.BodyLimit(length);
-            Problem? refused = tooLong ?? memory.AbortReason ?? (await memory.HoldAsync(capacityBytes) ? null : RequestMemory.NoMemory);
+            Problem? refused = tooLong ?? memory.AbortReason;
+            if (refused is null && !await memory.HoldAsync(capacityBytes))
+            {
+                refused = RequestMemory.NoMemory;
+            }
+
             if (refused is null)
             {
                 body.Append(read.Buffer, (int)capacityBytes);

@@ -77,9 +77,13 @@ internal static class EntityTags
             return new Problem(ProblemType.InvalidCondition, "If-None-Match on a write must be *, which means: write only if the key does not exist.");
         }
 
-        condition = noneMatch.IsGiven
-            ? new KvCondition(KvConditionKind.NotExists, 0)
-            : match.IsAny ? new KvCondition(KvConditionKind.Exists, 0) : new KvCondition(KvConditionKind.ModRevisionIs, match.Revision);
+        if (noneMatch.IsGiven)
+        {
+            condition = new KvCondition(KvConditionKind.NotExists, 0);
+            return null;
+        }
+
+        condition = match.IsAny ? new KvCondition(KvConditionKind.Exists, 0) : new KvCondition(KvConditionKind.ModRevisionIs, match.Revision);
         return null;
     }
 }

@@ -24,8 +24,8 @@ internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService
         common.Apply(response);
         response.StatusCode = StatusCodes.Status307TemporaryRedirect;
         response.Headers.Location = address + request.Target.PathAndQuery;
-        FixedLengthBody.Write(response, MediaTypes.Json, !ProblemWriter.IsWrite(context.Request.Method) ? "{}"u8
-            : WriteGuardMiddleware.IsIdempotent(context.Request) ? "{\"outcome\":\"unknown\"}"u8 : "{\"outcome\":\"not-applied\"}"u8);
+        ReadOnlySpan<byte> outcome = WriteGuardMiddleware.IsIdempotent(context.Request) ? "{\"outcome\":\"unknown\"}"u8 : "{\"outcome\":\"not-applied\"}"u8;
+        FixedLengthBody.Write(response, MediaTypes.Json, ProblemWriter.IsWrite(context.Request.Method) ? outcome : "{}"u8);
         return Task.CompletedTask;
     }
 

@@ -69,7 +69,12 @@ internal static class ProblemWriter
     {
         ArrayBufferWriter<byte> buffer = new(256);
         using Utf8JsonWriter json = new(buffer, Options);
-        string? outcome = !isWrite ? null : problem.IsOutcomeUnknown || problem.Type.LeavesOutcomeUnknown ? "unknown" : "not-applied";
+        string? outcome = null;
+        if (isWrite)
+        {
+            outcome = problem.IsOutcomeUnknown || problem.Type.LeavesOutcomeUnknown ? "unknown" : "not-applied";
+        }
+
         ProblemResponse body = new(
             ProblemType.UrnPrefix + problem.Type.Name, problem.Type.Title, problem.Type.Status, problem.Detail, leader, outcome, problem.Owner);
         JsonSerializer.Serialize(json, body, ApiJson.Default.ProblemResponse);

@@ -62,7 +62,10 @@ internal static class ResponseMemoryLimiter
     /// limit.</param>
     public static PageBounds Measure(this RangeCursor cursor, long maxBytes = long.MaxValue)
     {
-        (int items, int longest, long bytes, int lastKeyBytes) = (0, 0, 0, 0);
+        int items = 0;
+        int longest = 0;
+        long bytes = 0;
+        int lastKeyBytes = 0;
         byte[] lastKey = [];
         bool isWhole = cursor.Visit((in KvItemSpan item) =>
         {
@@ -71,8 +74,14 @@ internal static class ResponseMemoryLimiter
                 return false;
             }
 
-            (items, longest, lastKeyBytes) = (items + 1, Math.Max(longest, item.Length), item.Key.Length);
-            lastKey = lastKey.Length < lastKeyBytes ? new byte[2 * lastKeyBytes] : lastKey;
+            items = items + 1;
+            longest = Math.Max(longest, item.Length);
+            lastKeyBytes = item.Key.Length;
+            if (lastKey.Length < lastKeyBytes)
+            {
+                lastKey = new byte[2 * lastKeyBytes];
+            }
+
             item.Key.CopyTo(lastKey);
             return true;
         });

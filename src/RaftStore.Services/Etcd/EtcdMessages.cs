@@ -49,7 +49,12 @@ internal static class EtcdMessages
             throw EtcdErrors.EmptyKey();
         }
 
-        return end.IsEmpty ? KeyRange.Only(key) : end.Span is [0] ? KeyRange.From(key) : KeyRange.Between(key, end);
+        if (end.IsEmpty)
+        {
+            return KeyRange.Only(key);
+        }
+
+        return end.Span is [0] ? KeyRange.From(key) : KeyRange.Between(key, end);
     }
 
     /// <summary>The store's query for a range request.</summary>

@@ -34,9 +34,14 @@ internal sealed partial class FairQueuing : IDisposable
 
     public FairQueuing(ReplicaHost host, ServerSettings settings, ILoggerFactory loggers)
     {
-        (_host, _settings, _isEnabled, _log) = (host, settings, !settings.DisablesFairQueuing, loggers.CreateLogger("RaftStore.Http"));
+        _host = host;
+        _settings = settings;
+        _isEnabled = !settings.DisablesFairQueuing;
+        _log = loggers.CreateLogger("RaftStore.Http");
         _scans = new PriorityLevel("scans", AdaptiveLimit.Fixed(_isEnabled ? host.ProcessorCount : int.MaxValue), host.Time);
-        (_operators, _writes, _reads) = (Adaptive("operators"), Adaptive("writes"), Adaptive("reads"));
+        _operators = Adaptive("operators");
+        _writes = Adaptive("writes");
+        _reads = Adaptive("reads");
         Levels = [_operators, _writes, _reads, _scans];
 
         long ApplyTimeUs() => host.StartedReplica.ApplyTimeUs;
@@ -65,7 +70,8 @@ internal sealed partial class FairQueuing : IDisposable
         }
 
         bool isUrgent = call.IsRenewal || (call.Permission & (RequiredPermission)AdminPermissions.All) != RequiredPermission.None;
-        PriorityLevel level = isUrgent ? _operators : bytes > 0 ? _writes : _reads;
+        PriorityLevel ordinary = bytes > 0 ? _writes : _reads;
+        PriorityLevel level = isUrgent ? _operators : ordinary;
         int queuedBytes = Math.Min(bytes, MemoryBudget.FreeBytes);
 
         // A costly request takes all seats, and pays the rest afterwards. If it had to pay in advance, it would never get its turn on a busy node.
@@ -90,7 +96,8 @@ internal sealed partial class FairQueuing : IDisposable
     /// <summary>Builds the error for a rejected request, and logs the rejection at a limited rate.</summary>
     public Problem Explain(QueuedRequest rejected)
     {
-        (string client, string level) = (rejected.Flow.Client, rejected.Level.Name);
+        string client = rejected.Flow.Client;
+        string level = rejected.Level.Name;
         if (_warnings.TryPass(_host.Clock.NowMs, out _))
         {
             LogRejected(_log, client, level, rejected.Level.Load.Rejected);

@@ -63,8 +63,16 @@ internal sealed class KvService(
             }
         }
 
-        RefusalReason behind = isAhead ? await Replica.WaitForRevisionAsync(constraints.MinRevision, deadlineMs) : RefusalReason.None;
-        return behind == RefusalReason.None ? TakeView(call, constraints) : RefuseRead(behind, constraints);
+        if (isAhead)
+        {
+            RefusalReason behind = await Replica.WaitForRevisionAsync(constraints.MinRevision, deadlineMs);
+            if (behind != RefusalReason.None)
+            {
+                return RefuseRead(behind, constraints);
+            }
+        }
+
+        return TakeView(call, constraints);
     }
 
     /// <summary>A variant of <see cref="ReadAsync"/> for reads that may visit many keys. The caller resumes on the thread pool once fair queuing lets the scan
@@ -210,9 +218,12 @@ internal sealed class KvService(
         // Ignore the idempotency key: the new revision depends on the clock, so a retry would not match the original command. A retry may raise the revision a
         // second time, which is harmless.
         call = call with { Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null };
-        return RevisionBump.Above(Math.Max(aboveRevision, read.View!.Revision), host.UnixTimeMs) is { } revision and <= RevisionBump.MaxRequested
-            ? await WriteAsync(call, new BumpRevisionCommand(revision))
-            : new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, RevisionBump.TooHigh));
+        if (RevisionBump.Above(Math.Max(aboveRevision, read.View!.Revision), host.UnixTimeMs) is not ({ } revision and <= RevisionBump.MaxRequested))
+        {
+            return new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, RevisionBump.TooHigh));
+        }
+
+        return await WriteAsync(call, new BumpRevisionCommand(revision));
     }
 
     /// <summary>Checks a value's length before the value is received. The cluster's size limit may have been raised recently, so this node catches up with the
@@ -336,7 +347,8 @@ internal sealed class KvService(
             if (call.Caller.IsAuthenticated && !MayPropose(call.Caller, command))
             {
                 // Catch up before refusing, because this node may not know a newly granted permission yet.
-                if (await Replica.ConfirmReadAsync(DeadlineOf(call)) is not RefusalReason.None and var unsure)
+                RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));
+                if (unsure != RefusalReason.None)
                 {
                     return RefuseWrite(unsure);
                 }
@@ -433,7 +445,11 @@ internal sealed class KvService(
         if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null || observer is not null))
         {
             AccountPermissions granted = rules.PermissionsOf(call.Caller.Account);
-            granted = observer is null ? granted : granted.WithObserver(observer);
+            if (observer is not null)
+            {
+                granted = granted.WithObserver(observer);
+            }
+
             problem = Authorizer.Check(call, rules) ?? problem;
             view = view.For(call.Audit?.Telling(granted, view.Revision) ?? granted);
             reader?.Restrict(view);

@@ -32,7 +32,11 @@ internal static class MomentResolver
 
         // The state notices a clock that is ahead only once another follows it. Until then, a change that is dated in the future gives it away.
         long latestMs = now.ToUnixTimeMilliseconds() + Timeline.ToleranceMs;
-        revision = time.ToUnixTimeMilliseconds() <= latestMs && reader.TimeAfter(revision) > latestMs ? view.Revision : revision;
+        if (time.ToUnixTimeMilliseconds() <= latestMs && reader.TimeAfter(revision) > latestMs)
+        {
+            revision = view.Revision;
+        }
+
         string why = view.FirstDatedRevision() switch
         {
             null => "Revisions have no time until the upgrade is finalized (kvctl upgrade finalize).",

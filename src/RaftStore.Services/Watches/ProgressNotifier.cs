@@ -64,7 +64,13 @@ internal sealed class ProgressNotifier(TimeProvider time, int intervalMs, Func<(
         lock (_queue)
         {
             (long latest, long middle, long changes) = revisions();
-            (_tick, _latest, _earlyLeft) = (_tick + 1, latest, latest > _latest ? MaxEarly : _earlyLeft);
+            if (latest > _latest)
+            {
+                _earlyLeft = MaxEarly;
+            }
+
+            _tick++;
+            _latest = latest;
             for (LinkedListNode<ProgressSubscription>? node = _queue.First, next; node is not null; node = next)
             {
                 next = node.Next;
@@ -106,7 +112,11 @@ internal sealed class ProgressSubscription
     private bool _hasSentEvents;
     private volatile bool _isDue;
 
-    public ProgressSubscription(IWatchListener watch) => (_watch, Node) = (watch, new(this));
+    public ProgressSubscription(IWatchListener watch)
+    {
+        _watch = watch;
+        Node = new(this);
+    }
 
     /// <summary>True if the watch should send a notification as soon as it has no events to send. The watch resets this.</summary>
     public bool IsDue { get => _isDue; set => _isDue = value; }

@@ -105,9 +105,20 @@ internal sealed class WatchIndex
         return order < 0 ? (before, node.Adopt(after, node.Right)) : (node.Adopt(node.Left, before), after);
     }
 
-    private static IntervalNode? Join(IntervalNode? before, IntervalNode? after) => before is null || after is null ? before ?? after
-        : before.Priority > after.Priority ? before.Adopt(before.Left, Join(before.Right, after))
-        : after.Adopt(Join(before, after.Left), after.Right);
+    private static IntervalNode? Join(IntervalNode? before, IntervalNode? after)
+    {
+        if (before is null || after is null)
+        {
+            return before ?? after;
+        }
+
+        if (before.Priority > after.Priority)
+        {
+            return before.Adopt(before.Left, Join(before.Right, after));
+        }
+
+        return after.Adopt(Join(before, after.Left), after.Right);
+    }
 
     private sealed class IntervalNode(WatchGroup group)
     {

@@ -200,11 +200,16 @@ public sealed class LogWriter
             TakeLocked();
             if (_queue.Count == 0)
             {
-                (checkpoint, _checkpoint) = (_checkpoint, null);
+                checkpoint = _checkpoint;
+                _checkpoint = null;
             }
 
             purgeIndex = _lastToken.Value >= _purgeAfter.Value ? _purgeIndex : 0;
-            _purgeIndex = purgeIndex > 0 ? 0 : _purgeIndex;
+            if (purgeIndex > 0)
+            {
+                _purgeIndex = 0;
+            }
+
             neededAfter = _neededAfter;
             mustRelease = _mustRelease || (_releasesSpace && purgeIndex > 0);
             _mustRelease = false;

@@ -176,7 +176,7 @@ internal static class MemberCommand
                 session.Parsed.GetValue(zone), cancellationToken);
             string zoneFlag = done.Members?.FirstOrDefault(one => one.Id == done.Id)?.Zone is { } given ? $"--zone {TerminalEscaper.Line(given)} " : "";
             string join = await FindJoinAddressAsync(session, old, added, cancellationToken);
-            string listen = join.StartsWith("https:", StringComparison.Ordinal) ? "https://ADDRESS:PORT --tls-cert FILE --tls-key FILE --tls-client-ca FILE"
+            string listen = join.StartsWith("https:") ? "https://ADDRESS:PORT --tls-cert FILE --tls-key FILE --tls-client-ca FILE"
                 : "http://ADDRESS:PORT";
             PrintChange(session, done, $"{added} (id {done.Id}) will replace {old}. Start it with an empty data directory:\n"
                 + $"  raftstore --name {added} --data DIRECTORY --listen {listen} {zoneFlag}"
@@ -266,9 +266,9 @@ internal static class MemberCommand
             member.Id == leader ? "leader" : RoleOf(member),
             .. PlacementFormatter.Cells(cluster, member),
             member.Peer ?? "",
-            member.Client?.Replace("http://", "", StringComparison.Ordinal) ?? "",
-            member.Healthy == true ? member.MatchIndex?.ToString(CultureInfo.InvariantCulture) ?? "" : "",
-            member.Healthy == true ? member.Lag?.ToString(CultureInfo.InvariantCulture) ?? "" : "",
+            member.Client?.Replace("http://", "") ?? "",
+            member.Healthy == true ? member.MatchIndex?.ToString() ?? "" : "",
+            member.Healthy == true ? member.Lag?.ToString() ?? "" : "",
             isFromLeader ? HealthOf(member) : "unknown",
         ]), "match", "lag", "id", "client");
         PlacementFormatter.PrintSummary(session, cluster);

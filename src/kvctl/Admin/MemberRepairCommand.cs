@@ -50,7 +50,7 @@ internal static class MemberRepairCommand
 
                 last = now;
             }
-            catch (RaftStoreException failure) when (deadlineMs is not null && failure.Type?.EndsWith(":not-quarantined", StringComparison.Ordinal) == true)
+            catch (RaftStoreException failure) when (deadlineMs is not null && failure.Type?.EndsWith(":not-quarantined") == true)
             {
                 // The member is no longer quarantined, so the repair has finished since the last poll.
                 break;
@@ -71,7 +71,7 @@ internal static class MemberRepairCommand
         }
 
         long? index = last is { IsDone: true } or { SnapshotIndex: > 0 } ? last.SnapshotIndex : null;
-        string how = index > 0 ? string.Create(CultureInfo.InvariantCulture, $"it has the leader's state of entry {index}")
+        string how = index > 0 ? $"it has the leader's state of entry {index}"
             : index == 0 ? "its own state is trusted" : "it is not quarantined";
         session.Print(session.IsJson ? Json.Line(new(member, index), AdminJson.Default.MemberRepairOutput) : $"{member} serves again: {how}\n");
         return ExitCode.Ok;
@@ -80,8 +80,8 @@ internal static class MemberRepairCommand
     private static string Describe(RepairProgress repair) => repair.Stage switch
     {
         "waiting" => "waits for the leader's state",
-        "receiving" => string.Create(CultureInfo.InvariantCulture, $"receives the leader's state, {repair.ReceivedBytes} of {repair.LengthBytes} bytes"),
-        "loading" => string.Create(CultureInfo.InvariantCulture, $"loads the leader's state of {repair.LengthBytes} bytes"),
+        "receiving" => $"receives the leader's state, {repair.ReceivedBytes} of {repair.LengthBytes} bytes",
+        "loading" => $"loads the leader's state of {repair.LengthBytes} bytes",
         "lifting" => "ends its quarantine",
         _ => repair.Stage,
     };

@@ -11,7 +11,7 @@ internal static class PlacementFormatter
     public static string[] Headings(ClusterStatus? cluster) => Columns(cluster, "zone", "priority");
 
     public static string[] Cells(ClusterStatus? cluster, ClusterMember? member) =>
-        Columns(cluster, member?.Zone ?? "", member is null ? "" : (member.LeaderPriority ?? 0).ToString(CultureInfo.InvariantCulture));
+        Columns(cluster, member?.Zone ?? "", member is null ? "" : (member.LeaderPriority ?? 0).ToString());
 
     /// <summary>Prints which zone outages the cluster can survive. Prints nothing if the voters have no zones.</summary>
     public static void PrintSummary(Session session, ClusterStatus? cluster)

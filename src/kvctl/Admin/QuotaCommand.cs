@@ -95,7 +95,7 @@ internal static class QuotaCommand
 
         TablePrinter.Print(session.Io, ["prefix", "size", "size limit", "keys", "key limit", "full"], quotas.Select(quota => new[]
         {
-            NameOf(quota), Size(quota.UsedBytes), Size(quota.MaxBytes), $"{quota.UsedKeys}", $"{quota.MaxKeys?.ToString(CultureInfo.InvariantCulture) ?? "-"}",
+            NameOf(quota), Size(quota.UsedBytes), Size(quota.MaxBytes), $"{quota.UsedKeys}", $"{quota.MaxKeys?.ToString() ?? "-"}",
             $"{PercentOf(quota)} %",
         }));
 

@@ -41,7 +41,7 @@ internal static class SettingsCommand
         Dictionary<string, string> changes = [];
         foreach (string argument in arguments)
         {
-            int equals = argument.IndexOf('=', StringComparison.Ordinal);
+            int equals = argument.IndexOf('=');
             if (equals <= 0 || equals == argument.Length - 1)
             {
                 throw new UsageException($"'{argument}' is not NAME=VALUE, such as quotaBytes=4GiB");
@@ -69,11 +69,11 @@ internal static class SettingsCommand
 
         foreach ((string suffix, int shift) in SizeUnits)
         {
-            if (value.EndsWith(suffix, StringComparison.Ordinal)
+            if (value.EndsWith(suffix)
                 && long.TryParse(value.AsSpan(0, value.Length - suffix.Length), NumberStyles.None, CultureInfo.InvariantCulture, out long number)
                 && number <= long.MaxValue >> shift)
             {
-                return (number << shift).ToString(CultureInfo.InvariantCulture);
+                return (number << shift).ToString();
             }
         }
 

@@ -103,8 +103,8 @@ internal static class StatusCommand
         if (view.Divergence is { } divergence)
         {
             session.Note($"the states of {divergence.One.Name} and {divergence.Other.Name} differ at applied index "
-                + string.Create(CultureInfo.InvariantCulture,
-                    $"{divergence.One.Status!.StateHash!.Index}: stop one of them, keep its data directory, and report this"));
+                +
+                    $"{divergence.One.Status!.StateHash!.Index}: stop one of them, keep its data directory, and report this");
             return ExitCode.CheckFailed;
         }
 
@@ -178,5 +178,5 @@ internal static class StatusCommand
         row.Version, row.Status?.RulesVersion, row.MaxRulesVersion,
         StateHash: row.Status?.StateHash is { Index: > 0, Hash: not null } hash ? hash : null);
 
-    private static string Text(long? number) => number?.ToString(CultureInfo.InvariantCulture) ?? "";
+    private static string Text(long? number) => number?.ToString() ?? "";
 }

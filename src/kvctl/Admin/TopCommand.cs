@@ -73,7 +73,7 @@ internal static class TopCommand
                 session.Io.Output.Write(ClearScreen);
             }
 
-            session.Print(string.Create(CultureInfo.InvariantCulture, $"{view.Headline}, {DateTime.Now:HH:mm:ss}\n"));
+            session.Print($"{view.Headline}, {DateTime.Now:HH:mm:ss}\n");
             TablePrinter.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view, before, now)), OptionalColumns);
             foreach (MemberRow row in view.Rows.Where(row => row.Status?.Queued is { Count: > 0 }))
             {
@@ -119,10 +119,10 @@ internal static class TopCommand
         ];
     }
 
-    private static string Text(long? number) => number?.ToString(CultureInfo.InvariantCulture) ?? "";
+    private static string Text(long? number) => number?.ToString() ?? "";
 
     private static string Milliseconds(long? microseconds) =>
-        microseconds is { } some ? string.Create(CultureInfo.InvariantCulture, $"{some / 1000.0:0.0} ms") : "";
+        microseconds is { } some ? $"{some / 1000.0:0.0} ms" : "";
 
     internal static string Size(long? bytes)
     {
@@ -139,6 +139,6 @@ internal static class TopCommand
         }
 
         // Pad the size to a fixed width, so that the columns do not move between refreshes.
-        return string.Create(CultureInfo.InvariantCulture, $"{Math.Round(number, number < 10 && unit > 0 ? 1 : 0)} {Units[unit]}").PadRight("1023 MiB".Length);
+        return $"{Math.Round(number, number < 10 && unit > 0 ? 1 : 0)} {Units[unit]}".PadRight("1023 MiB".Length);
     }
 }

@@ -68,7 +68,7 @@ internal static class RoleCommand
         new(name) { Description = description, HelpName = value };
 
     private static IEnumerable<RolePermission> Permissions(Session session, Option<string[]> option, string access) =>
-        (session.Parsed.GetValue(option) ?? []).Select(keys => keys.IndexOf('*', StringComparison.Ordinal) switch
+        (session.Parsed.GetValue(option) ?? []).Select(keys => keys.IndexOf('*') switch
         {
             < 0 => new RolePermission { Access = access, Key = keys },
             var star when star == keys.Length - 1 => new RolePermission { Access = access, Prefix = keys[..star] },

@@ -60,7 +60,7 @@ internal sealed class ArchiveOptions
             readBytes += bytes;
             if (!session.IsJson && readBytes >> 20 > 0 && Environment.TickCount64 >= nextMs)
             {
-                session.Note(FormattableString.Invariant($"read {readBytes >> 20} of {Math.Max(readBytes, totalBytes) >> 20} MiB"));
+                session.Note($"read {readBytes >> 20} of {Math.Max(readBytes, totalBytes) >> 20} MiB");
                 nextMs = Environment.TickCount64 + 1000;
             }
         };
@@ -85,7 +85,7 @@ internal sealed class ArchiveOptions
         DateTime? versionAt = session.Parsed.GetValue(_versionAt) switch
         {
             null => null,
-            _ when !target.StartsWith("s3://", StringComparison.Ordinal) => throw new UsageException("--s3-version-at needs an s3:// target"),
+            _ when !target.StartsWith("s3://") => throw new UsageException("--s3-version-at needs an s3:// target"),
 
             // The server's clock may be ahead of this machine's.
             "now" => DateTime.MaxValue,

@@ -272,5 +272,5 @@ internal sealed class BackupCommand
             BackupJson.Default.CatalogOutput);
     }
 
-    private static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);
+    private static string Number(long number) => number.ToString();
 }

@@ -125,7 +125,7 @@ internal abstract class BenchConnection : IDisposable
             await body.ReadAtLeastAsync(start, start.Length, throwOnEndOfStream: false, cancellationToken);
             string outcome = start.AsSpan().IndexOf("\"outcome\":\"unknown\""u8) >= 0 ? " unknown"
                 : start.AsSpan().IndexOf("\"outcome\":\"not-applied\""u8) >= 0 ? " not-applied" : "";
-            return ((int)response.StatusCode).ToString(CultureInfo.InvariantCulture) + outcome;
+            return ((int)response.StatusCode).ToString() + outcome;
         }
     }
 

@@ -49,7 +49,7 @@ internal static class BenchReport
     {
         try
         {
-            return File.ReadLines("/proc/cpuinfo").FirstOrDefault(line => line.StartsWith("model name", StringComparison.Ordinal))?.Split(':', 2)[1].Trim();
+            return File.ReadLines("/proc/cpuinfo").FirstOrDefault(line => line.StartsWith("model name"))?.Split(':', 2)[1].Trim();
         }
         catch (IOException)
         {
@@ -77,7 +77,7 @@ internal static class BenchReport
         List<string> cells =
         [
             Text(result.Clients),
-            result.PerSecond.ToString("0", CultureInfo.InvariantCulture),
+            result.PerSecond.ToString("0"),
             .. Percentiles.Select(percentile => Text(Milliseconds(latencies.Percentile(percentile.Percent)))),
             Text(Milliseconds(latencies.Max)),
             Text(result.ErrorCount),
@@ -98,7 +98,7 @@ internal static class BenchReport
 
     private static double Milliseconds(long nanoseconds) => Math.Round(nanoseconds / 1e6, 3);
 
-    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
+    private static string Text(long number) => number.ToString();
 
-    private static string Text(double? number) => number?.ToString("0.0##", CultureInfo.InvariantCulture) ?? "?";
+    private static string Text(double? number) => number?.ToString("0.0##") ?? "?";
 }

@@ -122,7 +122,7 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
             if (Stopwatch.GetElapsedTime(began) is var elapsed && elapsed > ProgressPeriod / 2)
             {
                 double rate = (stats.Succeeded - succeeded) / elapsed.TotalSeconds;
-                progress.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{clients,5} clients  {phase}  {rate,9:0} ops/s  {stats.Failed} errors"));
+                progress.WriteLine($"{clients,5} clients  {phase}  {rate,9:0} ops/s  {stats.Failed} errors");
             }
         }
     }

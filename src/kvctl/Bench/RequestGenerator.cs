@@ -40,7 +40,7 @@ internal sealed class RequestGenerator
         // Randomizing a value's first eight bytes is enough to make the value unique.
         _random.NextBytes(_value.AsSpan(0, Math.Min(sizeof(long), _value.Length)));
         bool isWrite = _options.Workload == BenchWorkload.Put || (_options.Workload == BenchWorkload.Mixed && _random.Next(100) >= _options.ReadPercent);
-        return new BenchRequest(string.Create(CultureInfo.InvariantCulture, $"{KeyPrefix}{number:D18}"), isWrite ? _value : null);
+        return new BenchRequest($"{KeyPrefix}{number:D18}", isWrite ? _value : null);
     }
 
     /// <summary>Marks the last request as successful.</summary>

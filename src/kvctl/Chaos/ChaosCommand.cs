@@ -118,7 +118,7 @@ internal static class ChaosCommand
                 plan.Add(sender, new FaultChange { To = [.. nodes.Except(sender).Select(other => other.Name)], DelayMs = delayMs });
             }
 
-            return string.Create(CultureInfo.InvariantCulture, $"messages from {Names(slow)} are delayed by {delayMs} ms");
+            return $"messages from {Names(slow)} are delayed by {delayMs} ms";
         });
         return command;
     }
@@ -138,7 +138,7 @@ internal static class ChaosCommand
             ChaosNode one = nodes.Find(session.Parsed.GetValue(node)!);
             int stallMs = StallMs(session);
             plan.Add(one, new FaultChange { StallLogMs = stallMs });
-            return string.Create(CultureInfo.InvariantCulture, $"each write to the log of {one.Name} waits {stallMs} ms");
+            return $"each write to the log of {one.Name} waits {stallMs} ms";
         });
         return command;
     }
@@ -154,7 +154,7 @@ internal static class ChaosCommand
             ChaosNode one = nodes.Find(session.Parsed.GetValue(node)!);
             double times = ClockFactor(session);
             plan.Add(one, new FaultChange { TickFactor = times });
-            return string.Create(CultureInfo.InvariantCulture, $"the clock of {one.Name} runs at {times} times normal speed");
+            return $"the clock of {one.Name} runs at {times} times normal speed";
         });
         return command;
     }
@@ -252,7 +252,7 @@ internal static class ChaosCommand
             && factor is >= NodeClock.MinFactor and <= NodeClock.MaxFactor
             ? factor
             : throw new UsageException(
-                string.Create(CultureInfo.InvariantCulture, $"FACTOR '{text}' is not a number between {NodeClock.MinFactor} and {NodeClock.MaxFactor}"));
+                $"FACTOR '{text}' is not a number between {NodeClock.MinFactor} and {NodeClock.MaxFactor}");
 
     private static void RequireOthers(ChaosNodes nodes, string consequence)
     {

@@ -35,8 +35,8 @@ internal static class ChaosStatusCommand
                 {
                     row.Node.Name,
                     row.Faults is null ? row.Problem : Describe(row.Faults),
-                    row.Faults?.FramesDropped.ToString(CultureInfo.InvariantCulture) ?? "",
-                    row.Faults?.FramesDelayed.ToString(CultureInfo.InvariantCulture) ?? "",
+                    row.Faults?.FramesDropped.ToString() ?? "",
+                    row.Faults?.FramesDelayed.ToString() ?? "",
                 }));
             }
 
@@ -68,12 +68,12 @@ internal static class ChaosStatusCommand
         ];
         if (faults.StallLogMs > 0)
         {
-            parts.Add(string.Create(CultureInfo.InvariantCulture, $"log writes wait {faults.StallLogMs} ms"));
+            parts.Add($"log writes wait {faults.StallLogMs} ms");
         }
 
         if (faults.TickFactor != 1)
         {
-            parts.Add(string.Create(CultureInfo.InvariantCulture, $"clock x {faults.TickFactor}"));
+            parts.Add($"clock x {faults.TickFactor}");
         }
 
         return parts.Count == 0 ? "none" : string.Join("; ", parts);
@@ -81,5 +81,5 @@ internal static class ChaosStatusCommand
 
     private static string Describe(string direction, PeerFault fault) => fault.Drop
         ? $"{direction} {fault.Peer} lost"
-        : string.Create(CultureInfo.InvariantCulture, $"{direction} {fault.Peer} {fault.DelayMs} ms late");
+        : $"{direction} {fault.Peer} {fault.DelayMs} ms late";
 }

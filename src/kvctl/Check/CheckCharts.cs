@@ -85,9 +85,9 @@ internal sealed class CheckCharts
         double perSecond = CheckRun.UnitsPerSecond / (double)_bucketUs;
         double step = RoundStep(_buckets.Max(bucket => bucket.Total) * perSecond / 3);
         double max = Math.Max(step, Math.Ceiling(_buckets.Max(bucket => bucket.Total) * perSecond / step) * step);
-        svg.Append(CultureInfo.InvariantCulture, $"<text x=\"{Left}\" y=\"14\" class=\"tag\">Operations per second</text>");
+        svg.Append($"<text x=\"{Left}\" y=\"14\" class=\"tag\">Operations per second</text>");
         Grid(svg, RateTop, RateHeight, [.. Enumerable.Range(0, (int)Math.Round(max / step) + 1)
-            .Select(i => (i * step / max, (i * step).ToString("#,0", CultureInfo.InvariantCulture)))]);
+            .Select(i => (i * step / max, (i * step).ToString("#,0")))]);
         double width = Math.Max(1, (Width / _buckets.Length) - 0.6);
         for (int i = 0; i < _buckets.Length; i++)
         {
@@ -194,12 +194,12 @@ internal sealed class CheckCharts
     {
         if (width > (text.Length * 6.4) + 8)
         {
-            svg.Append(CultureInfo.InvariantCulture, $"<text class=\"in\" x=\"{N(x + 5)}\" y=\"{N(y + 15)}\">{Html.Escape(text)}</text>");
+            svg.Append($"<text class=\"in\" x=\"{N(x + 5)}\" y=\"{N(y + 15)}\">{Html.Escape(text)}</text>");
         }
     }
 
     private static void AppendRowName(StringBuilder svg, string name, double y) =>
-        svg.Append(CultureInfo.InvariantCulture, $"<text class=\"soft\" x=\"{Left - 8}\" y=\"{N(y + 15)}\" text-anchor=\"end\">{name}</text>");
+        svg.Append($"<text class=\"soft\" x=\"{Left - 8}\" y=\"{N(y + 15)}\" text-anchor=\"end\">{name}</text>");
 
     /// <summary>Rounds up to the next number in the series 1, 2, 5, 10, 20, 50 and so on.</summary>
     private static double RoundStep(double min)

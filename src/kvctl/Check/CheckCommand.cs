@@ -63,7 +63,7 @@ internal static class CheckCommand
                 ReportPath = parsed.GetValue(report)!,
                 KeepsKeys = parsed.GetValue(keep),
                 MirrorTo = parsed.GetValue(mirror) is { } other ? GlobalOptions.ParseEndpoints(mirror.Name, other) : [],
-                Prefix = string.Create(CultureInfo.InvariantCulture, $"check/{DateTime.UtcNow:yyyyMMddHHmmss}-{Random.Shared.Next(0x10000):x4}/"),
+                Prefix = $"check/{DateTime.UtcNow:yyyyMMddHHmmss}-{Random.Shared.Next(0x10000):x4}/",
                 CommandLine = "kvctl " + string.Join(' ', parsed.Tokens.Select(token => token.Value)),
             };
             return RunAsync(session, checkOptions.NeedsScript ? checkOptions with { ScriptPath = FindScript(parsed.GetValue(script)!) } : checkOptions,
@@ -89,9 +89,8 @@ internal static class CheckCommand
         }
 
         session.Note(
-            string.Create(CultureInfo.InvariantCulture,
             $"check: {nodes.Count} {(nodes.Count == 1 ? "node" : "nodes")} ({string.Join(", ", nodes.Select(node => node.Name))}), {options.Clients} "
-            + $"clients, seed {options.Seed}, keys under {options.Prefix}"));
+            + $"clients, seed {options.Seed}, keys under {options.Prefix}");
         CheckSummary summary = await new CheckRun(session, options, members).RunAsync(cancellationToken);
         await File.WriteAllTextAsync(options.ReportPath, CheckReport.ToPage(summary), new UTF8Encoding(false), CancellationToken.None);
         session.Print(session.IsJson ? CheckReport.ToJson(summary) + "\n" : CheckReport.ToText(summary));

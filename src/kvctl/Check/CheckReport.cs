@@ -18,19 +18,19 @@ internal static class CheckReport
     {
         StringBuilder body = new();
         string css = summary.IsSuccess ? string.Empty : summary.Verdict is "undecided" or "states-unknown" ? " open" : " bad";
-        body.Append(CultureInfo.InvariantCulture, $"<section class=\"verdict{css}\"><h1>Game day: <span>{Html.Escape(Headline(summary))}</span></h1>\n");
+        body.Append($"<section class=\"verdict{css}\"><h1>Game day: <span>{Html.Escape(Headline(summary))}</span></h1>\n");
         body.Append(CultureInfo.InvariantCulture,
             $"<p class=\"soft\">{summary.StartedUtc:yyyy-MM-dd HH:mm:ss} UTC, {summary.Nodes.Count} {(summary.Nodes.Count == 1 ? "node" : "nodes")}, "
             + $"{summary.Options.Clients} clients, {summary.DurationUs / 1e6:0.0} s</p>\n<div class=\"facts\">");
         foreach ((string value, string label) in Facts(summary))
         {
-            body.Append(CultureInfo.InvariantCulture, $"<div><b>{Html.Escape(value)}</b><span>{Html.Escape(label)}</span></div>");
+            body.Append($"<div><b>{Html.Escape(value)}</b><span>{Html.Escape(label)}</span></div>");
         }
 
         body.Append("</div>\n");
         foreach (string sentence in RuleViolations(summary).Append(Definition).Append(ExplainFailures(summary)).Concat(Problems(summary)).OfType<string>())
         {
-            body.Append(CultureInfo.InvariantCulture, $"<p class=\"why\">{Html.Escape(sentence)}</p>");
+            body.Append($"<p class=\"why\">{Html.Escape(sentence)}</p>");
         }
 
         body.Append("</section>\n").Append(HistoryPage.Sections(summary.Result, summary.History, CheckRun.UnitsPerSecond));
@@ -50,20 +50,20 @@ internal static class CheckReport
     public static string ToText(CheckSummary summary)
     {
         StringBuilder text = new();
-        text.Append(CultureInfo.InvariantCulture, $"{Headline(summary)}\n");
+        text.Append($"{Headline(summary)}\n");
         if (summary.Leaders.Count > 0)
         {
-            text.Append(CultureInfo.InvariantCulture, $"  leaders: {string.Join(", ", summary.Leaders.Select(led => TerminalEscaper.Line(led.Leader)))}\n");
+            text.Append($"  leaders: {string.Join(", ", summary.Leaders.Select(led => TerminalEscaper.Line(led.Leader)))}\n");
         }
 
         foreach ((string value, string label) in Facts(summary))
         {
-            text.Append(CultureInfo.InvariantCulture, $"  {label}: {value}\n");
+            text.Append($"  {label}: {value}\n");
         }
 
         foreach (string problem in Problems(summary).Concat(RuleViolations(summary)))
         {
-            text.Append(CultureInfo.InvariantCulture, $"  {TerminalEscaper.Line(problem)}\n");
+            text.Append($"  {TerminalEscaper.Line(problem)}\n");
         }
 
         foreach (Violation violation in summary.Result.Violations)
@@ -71,7 +71,7 @@ internal static class CheckReport
             text.Append('\n').Append(string.Join('\n', violation.Sentences.Select(TerminalEscaper.Line))).Append('\n');
         }
 
-        return text.Append(CultureInfo.InvariantCulture, $"Report: {summary.Options.ReportPath}\n").ToString();
+        return text.Append($"Report: {summary.Options.ReportPath}\n").ToString();
     }
 
     /// <summary>The result as one line of JSON.</summary>
@@ -120,7 +120,7 @@ internal static class CheckReport
         yield return (Number(summary.History.Count), "operations");
         yield return (Number(summary.WatchedChanges), "changes seen by a watch");
         yield return (Number((long)(succeeded / seconds)), "successes per second");
-        yield return (string.Create(CultureInfo.InvariantCulture, $"{100.0 * succeeded / Math.Max(1, summary.History.Count):0.00} %"),
+        yield return ($"{100.0 * succeeded / Math.Max(1, summary.History.Count):0.00} %",
             "succeeded");
         yield return (Number(summary.History.Count(operation => operation.IsWrite && operation.Outcome == OperationOutcome.Unknown)),
             "writes with an unknown outcome");
@@ -132,7 +132,7 @@ internal static class CheckReport
 
         yield return ($"{Number((summary.LongestGap.ToUs - summary.LongestGap.FromUs) / 1000)} ms", "longest without a write");
         yield return (summary.States.AreEqual switch { true => "equal", false => "different", null => "not compared" }, "state hashes");
-        yield return (string.Create(CultureInfo.InvariantCulture, $"{summary.Result.Elapsed.TotalSeconds:0.0} s"), "to check the history");
+        yield return ($"{summary.Result.Elapsed.TotalSeconds:0.0} s", "to check the history");
         foreach ((_, string label, int count) in summary.Coordination.Counts)
         {
             yield return (Number(count), label);
@@ -195,8 +195,8 @@ internal static class CheckReport
             long[] latencies = [.. group.Where(operation => operation.Outcome == OperationOutcome.Ok)
                 .Select(operation => operation.CompletedAt - operation.InvokedAt).Order()];
             string At(double share) => latencies.Length == 0
-                ? "" : string.Create(CultureInfo.InvariantCulture,
-                $"{latencies[(int)Math.Min(latencies.Length - 1, latencies.Length * share)] / 1000.0:0.0} ms");
+                ? "" :
+                $"{latencies[(int)Math.Min(latencies.Length - 1, latencies.Length * share)] / 1000.0:0.0} ms";
             int refused = group.Count(operation => operation.Outcome == OperationOutcome.Ok && operation.IsWrite && !operation.Changed);
             body.Append(CultureInfo.InvariantCulture,
                 $"<tr><td>{group.Key}</td><td class=\"n\">{Number(latencies.Length)}</td><td class=\"n\">{(refused > 0 ? Number(refused) : "")}</td><td "
@@ -266,10 +266,10 @@ internal static class CheckReport
             return;
         }
 
-        body.Append(CultureInfo.InvariantCulture, $"<section><h2>State hashes at index {summary.States.Index}</h2><div class=\"scroll\"><table>");
+        body.Append($"<section><h2>State hashes at index {summary.States.Index}</h2><div class=\"scroll\"><table>");
         foreach ((string node, string hash) in summary.States.Hashes)
         {
-            body.Append(CultureInfo.InvariantCulture, $"<tr><td>{Html.Escape(node)}</td><td><code>{Html.Escape(hash)}</code></td></tr>");
+            body.Append($"<tr><td>{Html.Escape(node)}</td><td><code>{Html.Escape(hash)}</code></td></tr>");
         }
 
         body.Append("</table></div></section>\n");
@@ -278,7 +278,7 @@ internal static class CheckReport
     private static void AppendHow(StringBuilder body, CheckSummary summary)
     {
         CheckRunOptions options = summary.Options;
-        body.Append(CultureInfo.InvariantCulture, $"<section><h2>How it was run</h2><pre>{Html.Escape(options.CommandLine)}</pre>");
+        body.Append($"<section><h2>How it was run</h2><pre>{Html.Escape(options.CommandLine)}</pre>");
         body.Append(CultureInfo.InvariantCulture,
             $"<p>Seed {options.Seed}, {options.Keys} keys written repeatedly, all under <code>{Html.Escape(options.Prefix)}</code>; clients gave up after "
             + $"{options.RequestTimeout.TotalMilliseconds:0} ms. Server version {Html.Escape(summary.Version ?? "unknown")}. "
@@ -290,5 +290,5 @@ internal static class CheckReport
             + $"run.</p></section>\n");
     }
 
-    private static string Number(long value) => value.ToString("#,0", CultureInfo.InvariantCulture);
+    private static string Number(long value) => value.ToString("#,0");
 }

@@ -71,14 +71,14 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         List<string> problems = [.. faults.Problems];
         if (cancellationToken.IsCancellationRequested)
         {
-            problems.Add(string.Create(CultureInfo.InvariantCulture, $"interrupted after {durationUs / UnitsPerSecond} s"));
+            problems.Add($"interrupted after {durationUs / UnitsPerSecond} s");
             session.Note("check: interrupted; checking what was recorded so far");
         }
 
         if (load.IsFull)
         {
-            problems.Add(string.Create(CultureInfo.InvariantCulture,
-                $"ended after {durationUs / UnitsPerSecond} s with {options.MaxOperations} operations. To run longer, lower --rate or raise --max-operations"));
+            problems.Add(
+                $"ended after {durationUs / UnitsPerSecond} s with {options.MaxOperations} operations. To run longer, lower --rate or raise --max-operations");
         }
 
         bool wasInterrupted = cancellationToken.IsCancellationRequested;
@@ -92,7 +92,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         problems.AddRange([.. missed, .. watch.Problems, .. mirrored?.Errors ?? []]);
 
         CoordinationResult coordinated = await faults.Flood.EvaluateAsync(session.Client, coordination.Evaluate());
-        session.Note(string.Create(CultureInfo.InvariantCulture, $"check: looking for an order that explains all {history.Length} operations"));
+        session.Note($"check: looking for an order that explains all {history.Length} operations");
         CheckResult result = LinearizabilityChecker.Check(history, new CheckOptions { UnitsPerSecond = UnitsPerSecond });
         return new CheckSummary
         {
@@ -192,10 +192,9 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         {
             await CheckContext.DelayAsync(TimeSpan.FromSeconds(1), stop);
             long done = load.Done;
-            await session.Io.Error.WriteLineAsync(string.Create(
-                CultureInfo.InvariantCulture,
+            await session.Io.Error.WriteLineAsync(
                 $"{_clock.Elapsed.TotalSeconds,5:0} s {done - before,6} op/s   {done} succeeded, {load.NotApplied} refused, {load.Unknown} without "
-                    + $"a response{(faults.Now is { } now ? "   " + now : string.Empty)}"));
+                    + $"a response{(faults.Now is { } now ? "   " + now : string.Empty)}");
             before = done;
         }
     }
@@ -216,7 +215,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
 
     private Task RevokeAsync(long lease) => CleanUpAsync(
         limit => session.Client.Leases.RevokeAsync(lease, limit),
-        string.Create(CultureInfo.InvariantCulture, $"check: lease {lease} remains; it ends by itself within ten minutes"));
+        $"check: lease {lease} remains; it ends by itself within ten minutes");
 
     private async Task CleanUpAsync(Func<CancellationToken, Task> removeAsync, string noteIfFailed)
     {

@@ -109,7 +109,7 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckContext load, in
     private Operation NewOperation(OperationKind kind, string key) =>
         new() { Client = number, Kind = kind, Key = key, InvokedAt = 0, Outcome = OperationOutcome.Ok };
 
-    private string NextValue() => string.Create(CultureInfo.InvariantCulture, $"c{number}.{++_written}");
+    private string NextValue() => $"c{number}.{++_written}";
 
     /// <summary>Picks a recent revision, because older history may be compacted.</summary>
     private long PastRevision() => _random.NextInt64(Math.Max(0, _newestRevision - 500), _newestRevision + 1);
@@ -122,7 +122,7 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
     private const int ShardSize = 50;
 
     private readonly string[] _registers = [.. Enumerable.Range(0, options.Keys)
-        .Select(key => string.Create(CultureInfo.InvariantCulture, $"{options.Prefix}r/{key:000000}"))];
+        .Select(key => $"{options.Prefix}r/{key:000000}")];
     private int _members;
     private long _turns;
     private long _done;
@@ -167,7 +167,7 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
     }
 
     /// <summary>The prefix of the keys of a shard.</summary>
-    public string Shard(int shard) => string.Create(CultureInfo.InvariantCulture, $"{options.Prefix}s/{shard:000000}/");
+    public string Shard(int shard) => $"{options.Prefix}s/{shard:000000}/";
 
     public string RegisterKey(int key) => _registers[key];
 
@@ -199,5 +199,5 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
         Interlocked.Increment(ref ended.Outcome == OperationOutcome.Ok ? ref _done : ref ended.Outcome == OperationOutcome.Unknown
             ? ref _unknown : ref _notApplied);
 
-    private string Member(int number) => string.Create(CultureInfo.InvariantCulture, $"{Shard(number / ShardSize)}{number:0000000}");
+    private string Member(int number) => $"{Shard(number / ShardSize)}{number:0000000}";
 }

@@ -50,7 +50,7 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
     }
 
     private static (long Token, long Revision)? WriteOf(JsonElement item) => item.ValueKind == JsonValueKind.Null ? null
-        : (long.Parse(item.GetProperty("value").GetBytesFromBase64(), CultureInfo.InvariantCulture), item.GetProperty("modRevision").GetInt64());
+        : (long.Parse(item.GetProperty("value").GetBytesFromBase64()), item.GetProperty("modRevision").GetInt64());
 
     private static string Base64(string text) => Convert.ToBase64String(Encoding.UTF8.GetBytes(text));
 

@@ -116,7 +116,7 @@ internal sealed class NodeConnection : IDisposable
         }
 
         string key = "/v1/kv/" + Uri.EscapeDataString(operation.Key);
-        string at = operation.AtRevision >= 0 ? $"revision={operation.AtRevision.ToString(CultureInfo.InvariantCulture)}" : string.Empty;
+        string at = operation.AtRevision >= 0 ? $"revision={operation.AtRevision.ToString()}" : string.Empty;
         HttpRequestMessage request = operation.Kind switch
         {
             OperationKind.Get => new HttpRequestMessage(HttpMethod.Get, $"{key}?{at}"),
@@ -135,7 +135,7 @@ internal sealed class NodeConnection : IDisposable
         else if (!condition.IsNone)
         {
             request.Headers.IfMatch.Add(condition.IsExists
-                ? EntityTagHeaderValue.Any : new EntityTagHeaderValue($"\"{condition.Revision.ToString(CultureInfo.InvariantCulture)}\""));
+                ? EntityTagHeaderValue.Any : new EntityTagHeaderValue($"\"{condition.Revision.ToString()}\""));
         }
 
         return request;
@@ -150,7 +150,7 @@ internal sealed class NodeConnection : IDisposable
     {
         byte[] key = Encoding.UTF8.GetBytes(operation.Key);
         TransactionCompare compare = operation.Condition.IsRevision
-            ? new("modRevision", "=", JsonElement.Parse(operation.Condition.Revision.ToString(CultureInfo.InvariantCulture))) { Key = key }
+            ? new("modRevision", "=", JsonElement.Parse(operation.Condition.Revision.ToString())) { Key = key }
             : new("exists", "=", JsonElement.Parse(operation.Condition.IsExists ? "true" : "false")) { Key = key };
         var transaction = new TransactionRequest(
             [compare], Success: [new(Put: new(key, Encoding.UTF8.GetBytes(operation.Value!)))], Failure: [new(Get: new() { Key = key })]);

@@ -46,7 +46,7 @@ internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, in
         (byte[] Key, byte[] Value)[] listed =
             [.. items.EnumerateArray().Select(item => (item.GetProperty("key").GetBytesFromBase64(), item.GetProperty("value").GetBytesFromBase64()))];
         return new QuotaUsageObservation(reportedBytes, listed.Sum(item => item.Key.Length + item.Value.Length),
-            [.. listed.Select(item => long.Parse(item.Value, CultureInfo.InvariantCulture))]);
+            [.. listed.Select(item => long.Parse(item.Value))]);
     }
 
     private Request NextWrite()

@@ -86,7 +86,7 @@ internal sealed class RequestFloodFault(CheckRunOptions options, Stopwatch clock
 
     private async Task<bool> WriteAsync(NodeConnection connection)
     {
-        string key = string.Create(CultureInfo.InvariantCulture, $"{_prefix}{Interlocked.Increment(ref _sent)}");
+        string key = $"{_prefix}{Interlocked.Increment(ref _sent)}";
         byte[] head = Encoding.ASCII.GetBytes($$$"""{"success":[{"put":{"key":"{{{Base64(key)}}}","value":""}}]""");
         using HttpRequestMessage request = new(HttpMethod.Post, "/v1/txn") { Content = new ConcatenatedHttpContent(head, _ballast.Value) };
         request.Content.Headers.ContentType = new("application/json");

@@ -62,7 +62,7 @@ internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDict
         {
             return (null,
                 $"the nodes have applied different entries: "
-                + $"{string.Join(", ", nodes.Select((node, i) => $"{node.Node.Name} is at {applied[i].ToString(CultureInfo.InvariantCulture)}"))}");
+                + $"{string.Join(", ", nodes.Select((node, i) => $"{node.Node.Name} is at {applied[i].ToString()}"))}");
         }
 
         NodeStatus?[] asked = await Task.WhenAll(

@@ -53,7 +53,7 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
 #pragma warning restore VSTHRD003
         if (Problem is null && _newest < last)
         {
-            Problem = string.Create(CultureInfo.InvariantCulture, $"the watch has seen revision {_newest}, but not yet {last}");
+            Problem = $"the watch has seen revision {_newest}, but not yet {last}";
         }
 
         return Problem is null ? [.. Errors(history, writes).Take(MaxErrors)] : [];
@@ -66,12 +66,12 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
             string? expected = write.Kind == OperationKind.Put ? write.Value : null;
             if (!_seen.TryGetValue((write.Revision, write.Key), out string? value))
             {
-                yield return string.Create(CultureInfo.InvariantCulture, $"the watch missed revision {write.Revision} of {write.Key}");
+                yield return $"the watch missed revision {write.Revision} of {write.Key}";
             }
             else if (value != expected)
             {
-                yield return string.Create(CultureInfo.InvariantCulture,
-                    $"the watch showed {value ?? "a deletion"} at revision {write.Revision} of {write.Key}, not {expected ?? "a deletion"}");
+                yield return
+                    $"the watch showed {value ?? "a deletion"} at revision {write.Revision} of {write.Key}, not {expected ?? "a deletion"}";
             }
         }
 
@@ -83,7 +83,7 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
                 continue;
             }
 
-            yield return string.Create(CultureInfo.InvariantCulture, $"the watch showed {value} at revision {revision} of {key}, which nobody wrote");
+            yield return $"the watch showed {value} at revision {revision} of {key}, which nobody wrote";
         }
     }
 
@@ -95,7 +95,7 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
             {
                 if (update.Revision <= _newest)
                 {
-                    Problem = string.Create(CultureInfo.InvariantCulture, $"the watch showed revision {update.Revision} after {_newest}");
+                    Problem = $"the watch showed revision {update.Revision} after {_newest}";
                     return;
                 }
 
@@ -103,7 +103,7 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
                 {
                     string? value = change.Kind == KeyChangeKind.Put ? Encoding.UTF8.GetString(change.Entry.Value.Span) : null;
                     string key = Encoding.UTF8.GetString(change.Entry.Key.Span);
-                    if (!key.StartsWith(_ignoredPrefix, StringComparison.Ordinal))
+                    if (!key.StartsWith(_ignoredPrefix))
                     {
                         _seen.Add((update.Revision, key), value);
                     }

@@ -70,7 +70,7 @@ internal static class ContextCommand
                     name,
                     name == file.Current ? "yes" : "",
                     file.Get(name).ClusterId ?? "any",
-                    file.Get(name).Endpoints.Replace(",", ", ", StringComparison.Ordinal),
+                    file.Get(name).Endpoints.Replace(",", ", "),
                 }));
             }
 

@@ -225,7 +225,7 @@ internal static class ClusterChecks
     private static string DescribePriorities(ClusterStatus cluster) =>
         cluster.Members.Where(member => member.Role == "voter").GroupBy(member => member.LeaderPriority ?? 0, member => member.Name)
             .OrderByDescending(same => same.Key).ToArray() is [var highest, _, ..]
-            ? string.Create(CultureInfo.InvariantCulture, $" The highest leader priority is {highest.Key}, on {string.Join(", ", highest)}.") : "";
+            ? $" The highest leader priority is {highest.Key}, on {string.Join(", ", highest)}." : "";
 
     /// <summary>Checks the age of the newest backup. An age of up to twice the backup interval is acceptable, because a backup takes time and a leader change
     /// may interrupt it.</summary>

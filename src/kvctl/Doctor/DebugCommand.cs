@@ -87,7 +87,7 @@ internal static class DebugCommand
     private static NodeHttpResponse<byte[]> WithoutPrefixes(NodeHttpResponse<byte[]> metrics) => metrics.Body is null ? metrics : metrics with
     {
         Body = Encoding.UTF8.GetBytes(string.Join('\n',
-            Encoding.UTF8.GetString(metrics.Body).Split('\n').Where(line => !line.StartsWith("raftstore_prefix_quota_", StringComparison.Ordinal)))),
+            Encoding.UTF8.GetString(metrics.Body).Split('\n').Where(line => !line.StartsWith("raftstore_prefix_quota_")))),
     };
 
     /// <param name="number">A number that makes the node's folder name unique. During a replacement, two members have the same name.</param>

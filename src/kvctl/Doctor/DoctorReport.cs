@@ -45,7 +45,7 @@ internal sealed class DoctorReport(ClusterDiagnostics cluster)
         {
             string body = TerminalEscaper.Line(finding.Message) + (finding.Advice is null ? "" : "\n→ " + TerminalEscaper.Line(finding.Advice));
             text.Append($"{NameOf(finding.Severity),-9}{finding.Check}".PadRight(LabelWidth))
-                .Append(TextFormat.Wrap(body, width - LabelWidth).Replace("\n", "\n" + new string(' ', LabelWidth), StringComparison.Ordinal)).Append('\n');
+                .Append(TextFormat.Wrap(body, width - LabelWidth).Replace("\n", "\n" + new string(' ', LabelWidth))).Append('\n');
         }
 
         return $"{text}\n{Count(Severity.Error)}, {Count(Severity.Warning)}\n";

@@ -94,7 +94,7 @@ internal static class CommandHelp
             .SelectMany(parent => parent.Options.Where(option => option.Recursive)))
         .Where(option => option.Action is null)
         .Select(option => (
-            string.Join(", ", option.Aliases.Prepend(option.Name).OrderBy(name => name.StartsWith("--", StringComparison.Ordinal)))
+            string.Join(", ", option.Aliases.Prepend(option.Name).OrderBy(name => name.StartsWith("--")))
                 + (option.ValueType == typeof(bool) ? "" : " " + (option.HelpName ?? "VALUE")),
             (option.Required ? "Required. " : "") + option.Description + Default(option.HasDefaultValue ? option.GetDefaultValue() : null)));
 
@@ -107,7 +107,7 @@ internal static class CommandHelp
 
     private static (string Name, string Text) Row(Command command) => (command.Name, Summary(command));
 
-    private static string Default(object? value) => value is null or "" or bool ? "" : string.Create(CultureInfo.InvariantCulture, $" Default: {value}.");
+    private static string Default(object? value) => value is null or "" or bool ? "" : $" Default: {value}.";
 
     private static string Usage(Argument argument)
     {

@@ -391,5 +391,5 @@ internal static class Examples
         .Where(example => Calls(example, command) && !command.Subcommands.Any(child => Calls(example, child))));
 
     private static bool Calls(string example, Command command) =>
-        $"{example[example.IndexOf('\n', StringComparison.Ordinal)..]} ".Contains(command.FullName() + " ", StringComparison.Ordinal);
+        $"{example[example.IndexOf('\n')..]} ".Contains(command.FullName() + " ");
 }

@@ -44,7 +44,11 @@ internal sealed class BackupRevert(Session session, byte[] prefix) : IRevert, ID
         await session.Client.CountAsync(KeyRange.Prefix(prefix), cancellationToken: cancellationToken);
         string? own = (await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken)).ClusterId;
         bool isOwn = chosen is null || chosen.ToString() == own;
-        to = isOwn ? await ResolveIfRecentAsync(to, cancellationToken) : to;
+        if (isOwn)
+        {
+            to = await ResolveIfRecentAsync(to, cancellationToken);
+        }
+
         BackupCatalog catalog =
             await Task.Run(() => chosen is null ? OwnCatalog(archive, own) : ArchiveOptions.Catalogs(archive, chosen)[0], cancellationToken);
         long revision = await Task.Run(() => Load(archive, catalog, to, cancellationToken), cancellationToken);

@@ -70,7 +70,7 @@ internal sealed class RevertCommand
         }
         catch (BackupException failure)
         {
-            string message = failure.Message.Replace("with --revision", "with --to", StringComparison.Ordinal);
+            string message = failure.Message.Replace("with --revision", "with --to");
             return ArchiveOptions.Report(session, new BackupException(failure.Error, $"revert: not applied: {message}", failure));
         }
         catch (EtcdException failure)

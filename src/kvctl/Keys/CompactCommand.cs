@@ -32,7 +32,7 @@ internal static class CompactCommand
 
             session.Print(session.IsJson
                 ? Json.Line(new(present, target), ApiJson.Default.CompactResponse)
-                : string.Create(CultureInfo.InvariantCulture, $"revisions {target} to {present} can be read\n"));
+                : $"revisions {target} to {present} can be read\n");
             return ExitCode.Ok;
         });
         return command;

@@ -51,7 +51,7 @@ internal static class DelCommand
         }
         else if (result.Deleted > 0)
         {
-            session.Print(string.Create(CultureInfo.InvariantCulture, $"deleted {result.Deleted}, revision {result.Revision}\n"));
+            session.Print($"deleted {result.Deleted}, revision {result.Revision}\n");
         }
         else
         {
@@ -102,7 +102,7 @@ internal static class DelCommand
 
                 if (Environment.TickCount64 >= nextProgressMs)
                 {
-                    session.Note(string.Create(CultureInfo.InvariantCulture, $"deleted {TextFormat.Count(deleted, "key")} so far"));
+                    session.Note($"deleted {TextFormat.Count(deleted, "key")} so far");
                     nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
                 }
             }
@@ -110,8 +110,7 @@ internal static class DelCommand
         catch (Exception e) when (e is RaftStoreException or OperationCanceledException)
         {
             session.Note(
-                string.Create(CultureInfo.InvariantCulture,
-                    $"stopped after {TextFormat.Count(deleted, "key")}; run the same command again to delete the rest"));
+                $"stopped after {TextFormat.Count(deleted, "key")}; run the same command again to delete the rest");
             throw;
         }
     }

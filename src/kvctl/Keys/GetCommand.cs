@@ -54,8 +54,8 @@ internal static class GetCommand
                 throw;
             }
 
-            session.Note(string.Create(CultureInfo.InvariantCulture,
-                $"get: the store did not reach revision {options.MinRevision} within {session.Timeout.TotalSeconds:0.###}s: it is at {reached}"));
+            session.Note(
+                $"get: the store did not reach revision {options.MinRevision} within {session.Timeout.TotalSeconds:0.###}s: it is at {reached}");
             return ExitCode.Unavailable;
         }
 
@@ -93,8 +93,8 @@ internal static class GetCommand
     private static string Meta(GetResult result, StoreEntry item)
     {
         string staleness = result.Staleness is { } age
-            ? string.Create(CultureInfo.InvariantCulture, $"staleness        at most {age.TotalMilliseconds:0} ms\n") : "";
-        return string.Create(CultureInfo.InvariantCulture, $"""
+            ? $"staleness        at most {age.TotalMilliseconds:0} ms\n" : "";
+        return $"""
             key              {TerminalEscaper.Line(item.Key.Span)}
             size             {TextFormat.Count(item.Value.Length, "byte")}
             create revision  {item.CreateRevision}
@@ -104,6 +104,6 @@ internal static class GetCommand
             author           {ChangeFormat.Author(item.LastChange)}
             store revision   {result.Revision}
 
-            """) + (item.Lease == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $"lease            {item.Lease}\n")) + staleness;
+            """ + (item.Lease == 0 ? "" : $"lease            {item.Lease}\n") + staleness;
     }
 }

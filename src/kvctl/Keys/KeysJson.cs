@@ -56,7 +56,7 @@ internal sealed record ItemOutput(string Key, string? Value, string Encoding, lo
     public static ItemOutput Of(StoreEntry item, bool withValue = true)
     {
         (string key, string? value, string encoding) = PairOutput.Of(item, withValue);
-        string? lease = item.Lease == 0 ? null : item.Lease.ToString(CultureInfo.InvariantCulture);
+        string? lease = item.Lease == 0 ? null : item.Lease.ToString();
         return new(key, value, encoding, item.CreateRevision, item.ModRevision, item.Version, lease);
     }
 }

@@ -76,7 +76,7 @@ internal static class ListCommand
     private static async Task<int> CountAsync(Session session, KeyRange range, long? revision, CancellationToken cancellationToken)
     {
         long count = await session.Client.CountAsync(range, new ListOptions { Consistency = session.Consistency, Revision = revision }, cancellationToken);
-        session.Print((session.IsJson ? Json.Serialize(new(count), KeysJson.Default.CountOutput) : count.ToString(CultureInfo.InvariantCulture)) + "\n");
+        session.Print((session.IsJson ? Json.Serialize(new(count), KeysJson.Default.CountOutput) : count.ToString()) + "\n");
         return ExitCode.Ok;
     }
 

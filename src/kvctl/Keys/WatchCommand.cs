@@ -71,7 +71,7 @@ internal static class WatchCommand
         foreach (KeyChange change in update.Changes)
         {
             bool isPut = change.Kind == KeyChangeKind.Put;
-            text.Append(CultureInfo.InvariantCulture, $"{update.Revision}\t{ChangeFormat.Name(change.Kind)}\t{TerminalEscaper.Line(change.Entry.Key.Span)}");
+            text.Append($"{update.Revision}\t{ChangeFormat.Name(change.Kind)}\t{TerminalEscaper.Line(change.Entry.Key.Span)}");
             text.Append(isPut ? "\t" + TerminalEscaper.Line(change.Entry.Value.Span) : "").Append('\n');
         }
 

@@ -140,11 +140,11 @@ internal static class LeaseCommand
         return ExitCode.NotFound;
     }
 
-    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
+    private static string Text(long number) => number.ToString();
 
     private static string Seconds(TimeSpan duration) => duration.TotalSeconds < 10 && duration.Milliseconds > 0
-        ? string.Create(CultureInfo.InvariantCulture, $"{duration.TotalSeconds:0.0}s")
-        : string.Create(CultureInfo.InvariantCulture, $"{Math.Floor(duration.TotalSeconds):0}s");
+        ? $"{duration.TotalSeconds:0.0}s"
+        : $"{Math.Floor(duration.TotalSeconds):0}s";
 
     private static string ToJson(LeaseStatus lease) => Json.Line(
         new(Text(lease.Id), (long)lease.Ttl.TotalMilliseconds, (long?)lease.Remaining?.TotalMilliseconds, lease.Keys?.Select(key => (ReadOnlyMemory<byte>)key)),

@@ -91,7 +91,7 @@ internal sealed partial class ClusterDirectory(string root)
             throw ClusterException.Usage($"{ConfigFile} is damaged; remove {root} to start again.");
         }
 
-        int Field(int index) => int.Parse(fields[index].ValueSpan, CultureInfo.InvariantCulture);
+        int Field(int index) => int.Parse(fields[index].ValueSpan);
         (Size, BasePort, InitialSize) = (Field(1), Field(2), Field(fields[3].Success ? 3 : 1));
         return true;
     }

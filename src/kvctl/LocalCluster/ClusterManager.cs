@@ -135,7 +135,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
         foreach (int node in _cluster.Nodes)
         {
             (string state, string pid) = _cluster.Find(node) is { } process ? (process.IsPaused ? "paused" : "running", $"{process.Id}") : ("stopped", "-");
-            string log = _cluster.Log(node).StartsWith(here, StringComparison.Ordinal) ? _cluster.Log(node)[here.Length..] : _cluster.Log(node);
+            string log = _cluster.Log(node).StartsWith(here) ? _cluster.Log(node)[here.Length..] : _cluster.Log(node);
             context.Print($"n{node,-4} {state,-8} {pid,-8} {_cluster.ClientUrl(node),-23} {log}");
         }
 
@@ -160,7 +160,7 @@ internal sealed class ClusterManager(ClusterContext context, NodeSupervisor supe
                 : $"There is no node '{word}': this cluster has n1 to n{_cluster.Size}.");
         }
 
-        if (context.Variable(ClusterContext.NodeAddressVariable) is { } address && !address.EndsWith($":{_cluster.ClientPort(node)}", StringComparison.Ordinal))
+        if (context.Variable(ClusterContext.NodeAddressVariable) is { } address && !address.EndsWith($":{_cluster.ClientPort(node)}"))
         {
             throw ClusterException.Usage($"{word} at {address} is not in {_cluster.Root}: set DATA_DIR to its cluster's directory.");
         }

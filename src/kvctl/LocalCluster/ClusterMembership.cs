@@ -85,7 +85,7 @@ internal sealed class ClusterMembership(ClusterContext context, NodeSupervisor s
     {
         string file = _cluster.RunFile(node, "token");
         ClusterDirectory.Delete(file);
-        if ((await context.QueryAsync(["auth", "status"]))?.StartsWith("on:", StringComparison.Ordinal) != true)
+        if ((await context.QueryAsync(["auth", "status"]))?.StartsWith("on:") != true)
         {
             return;
         }

@@ -18,7 +18,7 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
     /// <summary>Returns the process that a pid file names; null if there is no file or the process has exited.</summary>
     public static NodeProcess? Find(string pidFile) =>
         File.Exists(pidFile) && File.ReadAllText(pidFile).Trim().Split(' ', 2) is [var pid, var recorded]
-        && int.TryParse(pid, CultureInfo.InvariantCulture, out int id) && id > 0
+        && int.TryParse(pid, out int id) && id > 0
         && Inspect(id) is (not ('Z' or 'X') and var state, var startTime) && startTime == recorded
             ? new NodeProcess(id, IsPaused: state is 'T' or 't') : null;
 

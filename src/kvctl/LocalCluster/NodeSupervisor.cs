@@ -179,7 +179,7 @@ internal sealed class NodeSupervisor(ClusterContext context)
         ];
         string server = Path.GetFullPath(candidates.FirstOrDefault(File.Exists)
             ?? throw ClusterException.Usage($"The server {context.Variable("RAFTSTORE") ?? name} was not found: set RAFTSTORE to its path."));
-        return server.EndsWith(".dll", StringComparison.Ordinal) ? ["dotnet", server] : [server];
+        return server.EndsWith(".dll") ? ["dotnet", server] : [server];
     }
 
     private HttpClient CreateHttpClient() =>

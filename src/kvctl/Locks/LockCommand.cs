@@ -35,9 +35,17 @@ internal static class LockCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             await using ILockHandle? held = await AcquireAsync(session, session.Parsed.GetValue(name)!, value: null, ttl, wait, cancellationToken);
-            return held is null ? NotHeld(session) : session.Parsed.GetValue(program) is [var file, .. var arguments]
-                ? await RunAsync(session, held, file, arguments, cancellationToken)
-                : await HoldAsync(session, held, $"{held.Fence}\n", cancellationToken);
+            if (held is null)
+            {
+                return NotHeld(session);
+            }
+
+            if (session.Parsed.GetValue(program) is [var file, .. var arguments])
+            {
+                return await RunAsync(session, held, file, arguments, cancellationToken);
+            }
+
+            return await HoldAsync(session, held, $"{held.Fence}\n", cancellationToken);
         });
         return command;
     }

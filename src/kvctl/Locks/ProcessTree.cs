@@ -49,9 +49,9 @@ internal sealed partial class ProcessTree(Process root)
         {
             // In the stat file, counting from the end of the process name, field 1 is the state, field 2 is the parent's id and field 20 is the start time; see
             // proc(5).
-            return int.TryParse(Path.GetFileName(directory), CultureInfo.InvariantCulture, out int id)
+            return int.TryParse(Path.GetFileName(directory), out int id)
                 && File.ReadAllText(Path.Combine(directory, "stat")).Split(") ")[^1].Split(' ') is [not "Z", var parent, ..] fields
-                    ? new ProcessEntry(id, int.Parse(parent, CultureInfo.InvariantCulture), fields[19]) : null;
+                    ? new ProcessEntry(id, int.Parse(parent), fields[19]) : null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

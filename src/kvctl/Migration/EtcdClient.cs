@@ -150,7 +150,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 bool isTransient = e.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled or StatusCode.DataLoss
-                    || (e.StatusCode == StatusCode.ResourceExhausted && e.Status.Detail.Contains("too many requests", StringComparison.Ordinal));
+                    || (e.StatusCode == StatusCode.ResourceExhausted && e.Status.Detail.Contains("too many requests"));
                 bool isLogin = e.StatusCode == StatusCode.Unauthenticated && access.User is not null;
                 if ((!isTransient && !isLogin) || attempt >= MaxRounds * _channels.Length)
                 {
@@ -169,7 +169,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
         { DebugException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } tls }
             => $"TLS with {endpoint.Authority} failed: {tls.GetBaseException().Message.TrimEnd('.')}. Check {access.TlsOptionNames}.",
         _ when failure.Status.DebugException is HttpRequestException
-            || (isTransient && !failure.Status.Detail.StartsWith("etcdserver", StringComparison.Ordinal))
+            || (isTransient && !failure.Status.Detail.StartsWith("etcdserver"))
             => $"{Name} does not respond. Is it up, and is this its client address?",
         _ => $"{endpoint.Authority} refused: {failure.Status.Detail}",
     };
@@ -195,5 +195,5 @@ internal sealed class EtcdException(string message, StatusCode code) : Exception
     /// <summary>True if the caller is not authenticated, or lacks a permission. The error text is checked too, because etcd reports a missing or wrong login as
     /// an invalid argument.</summary>
     public bool IsDenied => Code is StatusCode.PermissionDenied or StatusCode.Unauthenticated
-        || Message.Contains("user name is empty", StringComparison.Ordinal) || Message.Contains("authentication failed", StringComparison.Ordinal);
+        || Message.Contains("user name is empty") || Message.Contains("authentication failed");
 }

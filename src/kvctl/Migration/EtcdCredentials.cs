@@ -44,7 +44,7 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
         {
             (null, _) => null,
             (var name, { } password) => $"{name}:{password}",
-            (var both, null) => both.Contains(':', StringComparison.Ordinal)
+            (var both, null) => both.Contains(':')
                 ? both : throw new UsageException("ETCDCTL_USER has no password. Set it to NAME:PASSWORD, or set ETCDCTL_PASSWORD too"),
         };
         return new EtcdCredentials(

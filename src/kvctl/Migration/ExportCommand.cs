@@ -32,7 +32,11 @@ internal static class ExportCommand
         {
             bool isNested = session.Parsed.GetValue(format) == FileFormat.Json;
             byte[] common = session.PrefixBytes(session.Parsed.GetValue(prefix)!);
-            common = isNested ? FileFormat.AsFolder(session, common) : common;
+            if (isNested)
+            {
+                common = FileFormat.AsFolder(session, common);
+            }
+
             NestedJsonWriter? document = isNested ? new(common.Length) : null;
             ListOptions options = new() { Consistency = session.Consistency, Revision = await at.ResolveAsync(session, cancellationToken) };
             long keys = 0;

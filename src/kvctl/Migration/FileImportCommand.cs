@@ -159,8 +159,9 @@ internal static class FileImportCommand
             return;
         }
 
-        long Limit(string name) => long.TryParse(settings[name], CultureInfo.InvariantCulture, out long bytes) ? bytes : long.MaxValue;
-        (long maxKeyBytes, long maxValueBytes) = (Limit("keyBytesMax"), Limit("valueBytesMax"));
+        long Limit(string name) => long.TryParse(settings[name], out long bytes) ? bytes : long.MaxValue;
+        long maxKeyBytes = Limit("keyBytesMax");
+        long maxValueBytes = Limit("valueBytesMax");
         if (plan.Changes.FirstOrDefault(change => change.Value is { } value && (change.Key.Length > maxKeyBytes || value.Length > maxValueBytes)) is { } large)
         {
             string limit = large.Key.Length > maxKeyBytes ? $"keyBytesMax, {maxKeyBytes}" : $"valueBytesMax, {maxValueBytes}";

@@ -41,7 +41,7 @@ internal sealed class JsonFile : IDisposable
         catch (JsonException e)
         {
             // The message ends with a position that counts from 0. After a misspelled literal it quotes the rest of the file, which may hold secrets.
-            string reason = e.Message.Contains("invalid JSON literal", StringComparison.Ordinal)
+            string reason = e.Message.Contains("invalid JSON literal")
                 ? "expected true, false, null or a quoted string" : e.Message.Split(" LineNumber:")[0].TrimEnd('.');
             throw new UsageException($"line {e.LineNumber + 1}, column {e.BytePositionInLine + 1} of {what} is not valid JSON: {reason}");
         }

@@ -57,7 +57,7 @@ internal sealed class NestedJsonReader(JsonFile file)
         {
             foreach ((int index, JsonElement item) in value.EnumerateArray().Index())
             {
-                Add(string.Create(CultureInfo.InvariantCulture, $"{key}/{index}"), item);
+                Add($"{key}/{index}", item);
             }
         }
         else if (!_paths.Add(key.Replace('/', ':')))

@@ -79,7 +79,7 @@ internal sealed class NestedJsonWriter(int prefixBytes)
             return;
         }
 
-        IEnumerable<string> indexes = Enumerable.Range(0, children.Count).Select(index => index.ToString(CultureInfo.InvariantCulture));
+        IEnumerable<string> indexes = Enumerable.Range(0, children.Count).Select(index => index.ToString());
         if (!indexes.All(children.ContainsKey))
         {
             WriteObject(json, section);
@@ -102,8 +102,8 @@ internal sealed class NestedJsonWriter(int prefixBytes)
         {
             json.WriteBooleanValue(value == "True");
         }
-        else if (double.TryParse(value, CultureInfo.InvariantCulture, out double number) && double.IsFinite(number)
-            && number.ToString(CultureInfo.InvariantCulture) == value)
+        else if (double.TryParse(value, out double number) && double.IsFinite(number)
+            && number.ToString() == value)
         {
             json.WriteNumberValue(number);
         }

@@ -153,7 +153,7 @@ internal sealed class RevisionFeed : IRevisionFeed
         {
             // The watch's cancel reason is the text of a gRPC error. After an Unauthenticated error, the client logs in again.
             string reason = response.CancelReason ?? "";
-            bool Is(StatusCode code) => reason.Contains(code.ToString(), StringComparison.Ordinal);
+            bool Is(StatusCode code) => reason.Contains(code.ToString());
             throw Is(StatusCode.Unauthenticated) ? new RpcException(new Status(StatusCode.Unauthenticated, reason)) : new EtcdException(
                 $"{_store.Name} ended the watch: {reason}", Is(StatusCode.PermissionDenied) ? StatusCode.PermissionDenied : StatusCode.Cancelled);
         }

@@ -519,7 +519,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             string refusal = $"{e.Message.TrimEnd('.')} ({TextFormat.Count(changes.Count, "operation")}; the longest value has {lengths.Max()} bytes)";
 
             // Splitting the transaction cannot help if one key or value is too long.
-            bool isItem = e.Message.Contains("request is too large", StringComparison.Ordinal) && lengths.Sum() - lengths.Max() <= options.BatchBytes;
+            bool isItem = e.Message.Contains("request is too large") && lengths.Sum() - lengths.Max() <= options.BatchBytes;
             return isItem ? throw new MirrorException($"{refusal}. {RaiseTheLimits}") : refusal;
         }
     }

@@ -46,7 +46,7 @@ internal sealed class ClusterView
         get
         {
             string leads = Leader is { Length: > 0 } leader
-                ? string.Create(CultureInfo.InvariantCulture, $"{(HasReachableLeader ? "leader" : "last leader")} {leader}, term {Term}")
+                ? $"{(HasReachableLeader ? "leader" : "last leader")} {leader}, term {Term}"
                 : "no leader";
             return $"cluster {ClusterId ?? "without an id yet"}, {leads}";
         }

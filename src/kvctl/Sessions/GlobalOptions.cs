@@ -151,7 +151,7 @@ internal sealed class GlobalOptions
         var endpoints = new List<Uri>();
         foreach (string part in text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
         {
-            string url = part.Contains("://", StringComparison.Ordinal) ? part : "http://" + part;
+            string url = part.Contains("://") ? part : "http://" + part;
             if (!Uri.TryCreate(url, UriKind.Absolute, out Uri? endpoint) || endpoint.Scheme is not ("http" or "https")
                 || endpoint.PathAndQuery != "/" || endpoint.UserInfo.Length > 0 || endpoint.Fragment.Length > 0)
             {

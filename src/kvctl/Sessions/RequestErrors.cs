@@ -65,7 +65,7 @@ internal static class RequestErrors
 
         bool isWrite = command is "put" or "del" or "compact" or "settings set" or "transfer" or "txn" or "import" or "lease grant" or "lease revoke"
             or "revert" or "upgrade finalize" or "quota set" or "quota delete"
-            || (command.StartsWith("member ", StringComparison.Ordinal) && command != "member list");
+            || (command.StartsWith("member ") && command != "member list");
         return isWrite ? "not applied. " : "";
     }
 
@@ -78,7 +78,7 @@ internal static class RequestErrors
         "settings set" => "check the settings (kvctl settings)",
         "quota set" or "quota delete" => "check the quotas (kvctl quota list)",
         "lease grant" or "lease revoke" => "look at kvctl lease list",
-        _ when command.StartsWith("member ", StringComparison.Ordinal) => "check the members (kvctl member list)",
+        _ when command.StartsWith("member ") => "check the members (kvctl member list)",
         _ => "read the key",
     };
 
@@ -88,7 +88,7 @@ internal static class RequestErrors
         string detail = failure is { Status: >= 300, Detail.Length: > 0 } ? failure.Detail : failure.Message;
         foreach ((string api, string kvctl) in Translations)
         {
-            detail = detail.Replace(api, kvctl, StringComparison.Ordinal);
+            detail = detail.Replace(api, kvctl);
         }
 
         return detail.TrimEnd('.') + ".";
@@ -103,10 +103,10 @@ internal static class RequestErrors
         { Code: RaftStoreErrorCode.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
         _ when IsCertificateExpired(failure) => " " + RenewCertificate,
         { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>
-            failure.Message.Contains("NameMismatch", StringComparison.Ordinal)
+            failure.Message.Contains("NameMismatch")
                 ? " Use a host name from the certificate, or issue a new one with tls init --hosts."
-            : failure.Message.Contains("not trusted", StringComparison.Ordinal) ? " Give the cluster's CA certificate with --cacert." : "",
-        { Status: null } when failure.Message.Contains("client certificate", StringComparison.Ordinal) => " Check --cert and --key.",
+            : failure.Message.Contains("not trusted") ? " Give the cluster's CA certificate with --cacert." : "",
+        { Status: null } when failure.Message.Contains("client certificate") => " Check --cert and --key.",
         { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } =>
             " If the cluster uses TLS, use https://. If it asks for client certificates, check --cert; the node's log says why it refuses one.",
         { Status: 401 } => " Use kvctl login NAME, or --user, --token-file or --cert.",
@@ -118,5 +118,5 @@ internal static class RequestErrors
     /// rejected.</summary>
     public static bool IsCertificateExpired(RaftStoreException? failure) =>
         failure is { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } }
-        && failure.Message.Contains("NotTimeValid", StringComparison.Ordinal);
+        && failure.Message.Contains("NotTimeValid");
 }

@@ -165,7 +165,7 @@ internal sealed class Session : IDisposable
     /// <summary>The bytes of an argument, exactly as the user typed it.</summary>
     /// <remarks>The runtime replaces invalid UTF-8 with U+FFFD. An argument that contains U+FFFD is refused, because its bytes may differ from what the user
     /// typed.</remarks>
-    public static byte[] Utf8Bytes(string what, string text) => text.Contains('\uFFFD', StringComparison.Ordinal)
+    public static byte[] Utf8Bytes(string what, string text) => text.Contains('\uFFFD')
         ? throw new UsageException($"the {what} is not valid UTF-8")
         : Encoding.UTF8.GetBytes(text);
 

@@ -124,7 +124,7 @@ internal static class SnapshotFiles
             readBytes += bytes;
             if (!session.IsJson && Environment.TickCount64 >= nextMs)
             {
-                session.Note(string.Create(CultureInfo.InvariantCulture, $"checking and reading the snapshot: {readBytes >> 20} MiB so far"));
+                session.Note($"checking and reading the snapshot: {readBytes >> 20} MiB so far");
                 nextMs = Environment.TickCount64 + 1000;
             }
         };
@@ -147,7 +147,7 @@ internal static class SnapshotFiles
         }
         catch (DataDirectoryException damaged)
         {
-            string offset = damaged.OffsetBytes < 0 ? "" : string.Create(CultureInfo.InvariantCulture, $", offset {damaged.OffsetBytes}");
+            string offset = damaged.OffsetBytes < 0 ? "" : $", offset {damaged.OffsetBytes}";
             session.Note($"{file}{(damaged.Path == file ? "" : " (unpacked)")}{offset}: {damaged.Finding}");
             return ExitCode.CheckFailed;
         }
@@ -172,21 +172,21 @@ internal static class SnapshotFiles
 
         int colon = target.Peer.LastIndexOf(':');
         if (colon < 1 || !ushort.TryParse(target.Peer.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out ushort port) || port == 0
-            || target.Peer.Contains('/', StringComparison.Ordinal))
+            || target.Peer.Contains('/'))
         {
             throw new UsageException($"--peer '{target.Peer}' is not HOST:PORT");
         }
 
         if (target.Bump < 0)
         {
-            throw new UsageException(string.Create(CultureInfo.InvariantCulture, $"--bump-revision must be 0 or more, not {target.Bump}"));
+            throw new UsageException($"--bump-revision must be 0 or more, not {target.Bump}");
         }
     }
 
     private static string Text(BackupFile backup)
     {
         var text = new StringBuilder();
-        text.Append(string.Create(CultureInfo.InvariantCulture, $"""
+        text.Append($"""
             cluster             {backup.Cluster}
             last entry          {backup.Metadata.LastIncluded.Index} of term {backup.Metadata.LastIncluded.Term}
             revision            {backup.Facts.Revision}
@@ -196,12 +196,12 @@ internal static class SnapshotFiles
             bytes               {backup.Facts.StoredBytes} of keys and values, {backup.Metadata.LengthBytes} of file
             state hash          {backup.Facts.StateHash}
 
-            """));
+            """);
         foreach (Member member in backup.Metadata.Configuration.Members)
         {
-            text.Append(string.Create(CultureInfo.InvariantCulture,
+            text.Append(
                 $"member              {member.Name} (id {member.Id}) at "
-                + $"{member.PeerAddress}{(backup.Metadata.Configuration.IsLearner(member.Id) ? ", learner" : "")}\n"));
+                + $"{member.PeerAddress}{(backup.Metadata.Configuration.IsLearner(member.Id) ? ", learner" : "")}\n");
         }
 
         return text.ToString();
@@ -209,7 +209,7 @@ internal static class SnapshotFiles
 
     private static string Verdict(bool skipsHash) => skipsHash ? "the file's SHA-256 was not checked\n" : "every checksum matches\n";
 
-    private static string Text(EtcdSnapshot etcd, bool skipsHash) => string.Create(CultureInfo.InvariantCulture, $"""
+    private static string Text(EtcdSnapshot etcd, bool skipsHash) => $"""
         written by          etcd
         revision            {etcd.Facts.Revision}
         keys                {etcd.Facts.Keys}
@@ -219,7 +219,7 @@ internal static class SnapshotFiles
         roles               {etcd.Auth.Roles.Count()}
         authentication      {(etcd.Auth.IsEnabled ? "on" : "off")}
         {Verdict(skipsHash)}
-        """);
+        """;
 
     private static string ToJson(string file, EtcdSnapshot etcd) => Json.Line(
         new(file, "etcd", etcd.Facts.Revision, etcd.Facts.Keys, etcd.Facts.StoredBytes, etcd.Leases, etcd.Auth.Accounts.Count(), etcd.Auth.Roles.Count(),
@@ -235,13 +235,13 @@ internal static class SnapshotFiles
     }
 
     private static string Restored(RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored) =>
-        string.Create(CultureInfo.InvariantCulture, $"""
+        $"""
         restored revision {restored.Revision} of {Origin(from, restored)}
         new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
         all earlier revisions are compacted
         start it:  {plan.StartCommand(target.Data)}
 
-        """);
+        """;
 
     private static string ToJson(RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored) => Json.Line(
         new(plan.Cluster.ToString(), plan.Name, target.Data, plan.Revision, from == ClusterId.None ? null : from.ToString(), restored.Revision,

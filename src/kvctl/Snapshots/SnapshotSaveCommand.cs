@@ -30,7 +30,7 @@ internal static class SnapshotSaveCommand
         catch (DataDirectoryException damaged)
         {
             session.Note(
-                $"the snapshot arrived damaged, and was discarded: offset {damaged.OffsetBytes.ToString(CultureInfo.InvariantCulture)}: {damaged.Finding}");
+                $"the snapshot arrived damaged, and was discarded: offset {damaged.OffsetBytes.ToString()}: {damaged.Finding}");
             return ExitCode.CheckFailed;
         }
         catch (Exception failure) when (failure is StorageIoException or IOException)
@@ -91,7 +91,7 @@ internal static class SnapshotSaveCommand
         if (backup.Facts.Revision != received.Revision)
         {
             throw new DataDirectoryException(temporary, -1,
-                string.Create(CultureInfo.InvariantCulture, $"it holds revision {backup.Facts.Revision}, but the node announced {received.Revision}"));
+                $"it holds revision {backup.Facts.Revision}, but the node announced {received.Revision}");
         }
 
         written.DataSync();
@@ -102,9 +102,9 @@ internal static class SnapshotSaveCommand
 
     private static void Print(Session session, string file, BackupFile backup) => session.Print(session.IsJson
         ? SnapshotFiles.ToJson(file, backup)
-        : string.Create(CultureInfo.InvariantCulture,
+        :
             $"saved revision {backup.Facts.Revision} to {file}: {TextFormat.Count(backup.Facts.Keys, "key")}, "
-            + $"{backup.Metadata.LengthBytes} bytes, verified\n"));
+            + $"{backup.Metadata.LengthBytes} bytes, verified\n");
 
     /// <summary>Prints progress, and syncs the file as it grows. Syncing the whole file at the end would stall any node that uses the same disk.</summary>
     private sealed class DownloadProgress(Session session, IFile written) : IProgress<long>
@@ -125,7 +125,7 @@ internal static class SnapshotSaveCommand
 
             if (!session.IsJson && Environment.TickCount64 >= _nextProgressMs)
             {
-                session.Note(string.Create(CultureInfo.InvariantCulture, $"received {value >> 20} MiB so far"));
+                session.Note($"received {value >> 20} MiB so far");
                 _nextProgressMs = Environment.TickCount64 + PeriodMs;
             }
         }

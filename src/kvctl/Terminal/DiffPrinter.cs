@@ -55,7 +55,7 @@ internal static class DiffPrinter
 
         // Drop the library's file names. It also numbers an empty side from 1, but the format requires 0.
         return diff.ReplaceLineEndings("\n").Split('\n', 4) is [_, _, var ranges, var rest]
-            ? $"{ranges.Replace("-1,0 ", "-0,0 ", StringComparison.Ordinal).Replace("+1,0 ", "+0,0 ", StringComparison.Ordinal)}\n{rest}" : "";
+            ? $"{ranges.Replace("-1,0 ", "-0,0 ").Replace("+1,0 ", "+0,0 ")}\n{rest}" : "";
 
         string TextOf(byte[]? value) => value is null ? "" : TerminalEscaper.Terminal(value.AsSpan(0, value.Length - cut));
     }

@@ -25,7 +25,7 @@ internal static class TerminalEscaper
             {
                 foreach (byte b in bytes[..length])
                 {
-                    text.Append(CultureInfo.InvariantCulture, $"\\x{b:x2}");
+                    text.Append($"\\x{b:x2}");
                 }
             }
             else
@@ -61,7 +61,7 @@ internal static class TerminalEscaper
             default:
                 if (IsUnsafe(rune))
                 {
-                    text.Append(CultureInfo.InvariantCulture, $"\\u{{{rune.Value:x}}}");
+                    text.Append($"\\u{{{rune.Value:x}}}");
                 }
                 else
                 {

@@ -6,11 +6,11 @@ namespace RaftStore.Kvctl.Terminal;
 internal static class TextFormat
 {
     /// <summary>Formats a count with its noun, as in "1 key" or "2 keys".</summary>
-    public static string Count(long count, string noun) => string.Create(CultureInfo.InvariantCulture, $"{count} {noun}{(count == 1 ? "" : "s")}");
+    public static string Count(long count, string noun) => $"{count} {noun}{(count == 1 ? "" : "s")}";
 
     /// <summary>Quotes an argument of a suggested command line, unless a shell would leave it alone.</summary>
     public static string ShellWord(string text) => text.Length > 0 && text.All(character => char.IsAsciiLetterOrDigit(character) || "/._-:".Contains(character))
-        ? text : $"'{text.Replace("'", "'\\''", StringComparison.Ordinal)}'";
+        ? text : $"'{text.Replace("'", "'\\''")}'";
 
     /// <summary>Breaks lines so that they fit a width. A word that is longer than the width stays whole.</summary>
     public static string Wrap(string text, int width) => HelpWriter.Wrap(text, width);

@@ -65,7 +65,7 @@ internal sealed class CommandLineParser
         {
             string name = option.Name[2..];
             string text = option is Option<bool> isOn ? result.GetValue(isOn).ToString() : result.GetValue((Option<string>)option) ?? "";
-            if (text.StartsWith("--", StringComparison.Ordinal))
+            if (text.StartsWith("--"))
             {
                 throw new SettingsException($"{option.Name} has no value: '{text}' after it is another setting.");
             }

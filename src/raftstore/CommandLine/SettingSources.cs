@@ -81,7 +81,7 @@ internal static partial class SettingSources
         foreach (DictionaryEntry entry in environment)
         {
             string variable = (string)entry.Key;
-            if (!variable.StartsWith(EnvironmentPrefix, StringComparison.Ordinal) || variable == FileSystems.EnvironmentVariable
+            if (!variable.StartsWith(EnvironmentPrefix) || variable == FileSystems.EnvironmentVariable
                 || IsServiceLink(variable, (string?)entry.Value))
             {
                 continue;
@@ -102,7 +102,7 @@ internal static partial class SettingSources
     /// <summary>True for a variable that Kubernetes sets for a service, such as <c>RAFTSTORE_CLIENT_SERVICE_HOST</c> or <c>RAFTSTORE_CLIENT_PORT_7400_TCP</c>.
     /// A variable named <c>…_PORT</c> could also be a misspelt setting, so it is attributed to Kubernetes only if its value is a URL such as tcp://….</summary>
     private static bool IsServiceLink(string variable, string? value) => ServiceLink().IsMatch(variable)
-        || (variable.EndsWith("_PORT", StringComparison.Ordinal) && value?.Split("://") is ["tcp" or "udp" or "sctp", _]);
+        || (variable.EndsWith("_PORT") && value?.Split("://") is ["tcp" or "udp" or "sctp", _]);
 
     [GeneratedRegex("_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT_[0-9]+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)$")]
     private static partial Regex ServiceLink();

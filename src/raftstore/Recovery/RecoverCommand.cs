@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using System.Globalization;
 using RaftStore.Cluster.Settings;
 using RaftStore.Kv.Reads;
 using RaftStore.Node.Recovery;
@@ -97,9 +96,9 @@ internal static class RecoverCommand
         QuorumLossRecovery state = QuorumLossRecovery.Read(files, directory, beforeIndex ?? long.MaxValue);
         if (beforeIndex <= state.Snapshot.Index || beforeIndex > state.Last.Index)
         {
-            throw new SettingsException(string.Create(CultureInfo.InvariantCulture,
+            throw new SettingsException(
                 $"{Name}: this directory's log has the entries after {state.Snapshot.Index}, up to {state.Last.Index}, so it cannot stop before {beforeIndex}. "
-                + $"Correct --before-entry, or leave it out. To go back before the snapshot, restore a backup."));
+                + $"Correct --before-entry, or leave it out. To go back before the snapshot, restore a backup.");
         }
 
         string peer = (state.Members.Find(state.Identity.Node) ?? state.Identity.InitialMembers.Find(state.Identity.Node))?.PeerAddress
@@ -122,10 +121,10 @@ internal static class RecoverCommand
 
         output.Flush();
         state.Replace(files, directory, plan);
-        output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"""
+        output.WriteLine($"""
             Done. Cluster {plan.Cluster} has one member, {plan.Name}; its revision continues from {plan.Revision}.
             The old data is in {directory.ArchivePath(plan.Cluster)}: delete it when you no longer need it.
             Start it:  {plan.StartCommand(path)}
-            """));
+            """);
     }
 }

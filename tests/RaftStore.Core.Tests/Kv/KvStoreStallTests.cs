@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
@@ -111,9 +110,8 @@ public sealed class KvStoreStallTests(ITestOutputHelper output)
     {
         TimeSpan pauses = GC.GetTotalPauseDuration();
         output.WriteLine(
-            string.Create(CultureInfo.InvariantCulture,
             $"{what}: the longest call took {Ms(_longestTicks):F2} ms, without a garbage collection in it {Ms(_longestUncollectedTicks):F2} ms; "
-            + $"collections paused {(pauses - _pausesBefore).TotalMilliseconds:F2} ms in all"));
+            + $"collections paused {(pauses - _pausesBefore).TotalMilliseconds:F2} ms in all");
         _longestTicks = 0;
         _longestUncollectedTicks = 0;
         _pausesBefore = pauses;

@@ -169,7 +169,7 @@ public sealed class KvStoreTests
         Apply(PutCommand.Encode("a"u8, "1"u8));
         string hash = _store.Current.Hash;
         UnknownCommandException unknown = Assert.Throws<UnknownCommandException>(() => _store.Apply(2, 0, [200, 1, 0, 0]));
-        Assert.Contains("kind 200", unknown.Message, StringComparison.Ordinal);
+        Assert.Contains("kind 200", unknown.Message);
         _store.Publish();
         Assert.Equal(hash, _store.Current.Hash);
         Apply([]);

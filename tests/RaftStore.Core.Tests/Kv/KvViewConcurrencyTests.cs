@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Globalization;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.Reads;
@@ -34,7 +33,7 @@ public sealed class KvViewConcurrencyTests
         long index = 0;
         for (int round = 1; round <= Rounds; round++)
         {
-            byte[] value = Bytes.Of(round.ToString(CultureInfo.InvariantCulture));
+            byte[] value = Bytes.Of(round.ToString());
             for (int key = 0; key < KeysOfARound; key++)
             {
                 index++;
@@ -86,7 +85,7 @@ public sealed class KvViewConcurrencyTests
         for (int key = 0; key < items.Count; key++)
         {
             long expected = key < ahead ? round + 1 : round;
-            Assert.Equal(expected.ToString(CultureInfo.InvariantCulture), Bytes.Text(items[key].Value));
+            Assert.Equal(expected.ToString(), Bytes.Text(items[key].Value));
             Assert.Equal(expected, items[key].Version);
         }
     }

@@ -28,7 +28,7 @@ public sealed class RulesVersionTests : IDisposable
         UnknownCommandException[] refusals =
             [Assert.Throws<UnknownCommandException>(() => Put()), Assert.Throws<UnknownCommandException>(() => Upgrade(RulesVersion.Oldest - 1))];
 
-        Assert.All(refusals, refusal => Assert.True(refusal.IsTooOld && refusal.Message.Contains("kvctl export", StringComparison.Ordinal)));
+        Assert.All(refusals, refusal => Assert.True(refusal.IsTooOld && refusal.Message.Contains("kvctl export")));
         Assert.Equal(0, _store.Current.AppliedIndex);
     }
 
@@ -66,7 +66,7 @@ public sealed class RulesVersionTests : IDisposable
 
         FormatException refusal = Assert.Throws<FormatException>(() => SnapshotBytes.Load(SnapshotBytes.Write(other.Current)));
 
-        Assert.Contains(advice, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(advice, refusal.Message);
     }
 
     private KvResult Put() => new Step(PutCommand.Encode("k"u8, "v"u8)).ApplyTo(_store);

@@ -23,8 +23,7 @@ public sealed class AcknowledgedHistoryTests
     {
         _history.WriteAcknowledged("k", "a", 1, 0);
         _history.ReadCompleted("k", null, 0, 5, 1);
-        Assert.Contains("k was missing at revision 5, although a had been acknowledged at revision 1", Assert.Single(_history.FindViolations()),
-            StringComparison.Ordinal);
+        Assert.Contains("k was missing at revision 5, although a had been acknowledged at revision 1", Assert.Single(_history.FindViolations()));
     }
 
     [Fact]
@@ -33,8 +32,7 @@ public sealed class AcknowledgedHistoryTests
         _history.WriteAcknowledged("k", "a", 1, 0);
         _history.WriteAcknowledged("k", "b", 2, 1);
         _history.ReadCompleted("k", "a", 1, 2, 2);
-        Assert.Contains("had a of revision 1 at revision 2, although b had been acknowledged", Assert.Single(_history.FindViolations()),
-            StringComparison.Ordinal);
+        Assert.Contains("had a of revision 1 at revision 2, although b had been acknowledged", Assert.Single(_history.FindViolations()));
     }
 
     [Fact]
@@ -43,7 +41,7 @@ public sealed class AcknowledgedHistoryTests
         _history.WriteAcknowledged("other", "x", 7, 0);
         long begun = _history.Begin();
         _history.ReadCompleted("k", null, 0, 6, begun);
-        Assert.Contains("saw revision 6, although revision 7", Assert.Single(_history.FindViolations()), StringComparison.Ordinal);
+        Assert.Contains("saw revision 6, although revision 7", Assert.Single(_history.FindViolations()));
     }
 
     [Fact]
@@ -60,7 +58,7 @@ public sealed class AcknowledgedHistoryTests
     {
         _history.WriteAcknowledged("k", "a", 3, 0);
         _history.WriteAcknowledged("l", "b", 3, 0);
-        Assert.Contains("revision 3 was given to 2 writes", Assert.Single(_history.FindViolations()), StringComparison.Ordinal);
+        Assert.Contains("revision 3 was given to 2 writes", Assert.Single(_history.FindViolations()));
     }
 
     [Fact]
@@ -68,7 +66,7 @@ public sealed class AcknowledgedHistoryTests
     {
         _history.WriteAcknowledged("k", "a", 3, 0);
         _history.WriteAcknowledged("k", "b", 2, _history.Begin());
-        Assert.Contains("got revision 2, although revision 3", Assert.Single(_history.FindViolations()), StringComparison.Ordinal);
+        Assert.Contains("got revision 2, although revision 3", Assert.Single(_history.FindViolations()));
     }
 
     [Fact]
@@ -78,7 +76,7 @@ public sealed class AcknowledgedHistoryTests
         _history.WriteUnknown("k", "b");
         _history.ReadCompleted("k", "b", 2, 2, 1);
         _history.ReadCompleted("k", "c", 3, 3, 2);
-        Assert.Contains("had c of revision 3, which no write explains", Assert.Single(_history.FindViolations()), StringComparison.Ordinal);
+        Assert.Contains("had c of revision 3, which no write explains", Assert.Single(_history.FindViolations()));
     }
 
     [Fact]

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using RaftStore.Simulation.Scenarios;
 
 namespace RaftStore.Simulation.Tests;
@@ -50,7 +49,7 @@ public sealed class ReplayTests
             ArgumentList =
             {
                 "exec", "--runtimeconfig", Path.ChangeExtension(tests, "runtimeconfig.json"), "--depsfile", Path.ChangeExtension(tests, "deps.json"),
-                typeof(Simulator).Assembly.Location, "--seed", seed.ToString(CultureInfo.InvariantCulture),
+                typeof(Simulator).Assembly.Location, "--seed", seed.ToString(),
             },
         };
         foreach (string setting in settings.Split(' '))

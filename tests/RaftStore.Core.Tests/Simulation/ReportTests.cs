@@ -26,7 +26,7 @@ public sealed class ReportTests : IDisposable
         Assert.Equal([$"{Replay} 7", $"{Replay} 11", "2 of 10 runs failed"], lines[^3..]);
         Assert.Contains("FAILED: cluster, seed 7, at 3 ms: two lead", lines);
         Assert.Contains("        20  leader stepped down", lines);
-        Assert.StartsWith("10 of 10 runs, 2 failed, ", _progress.ToString(), StringComparison.Ordinal);
+        Assert.StartsWith("10 of 10 runs, 2 failed, ", _progress.ToString());
     }
 
     [Fact]
@@ -34,7 +34,7 @@ public sealed class ReportTests : IDisposable
     {
         Assert.Equal(0, Run([Scenario.Cluster, Scenario.Leases], first: 1, count: 11, seed => Made(seed, null)));
         Assert.Contains("leases, 2 seeds:", Lines());
-        Assert.StartsWith("every rule held in 13 runs: 195 virtual seconds in ", Lines()[^1], StringComparison.Ordinal);
+        Assert.StartsWith("every rule held in 13 runs: 195 virtual seconds in ", Lines()[^1]);
     }
 
     [Theory]
@@ -50,7 +50,7 @@ public sealed class ReportTests : IDisposable
 
         string[] expected = fails ? ["never occurred in cluster, although a fault exists to cause it: " + unmet] : [];
         Assert.Equal(fails ? 6 : 0, code);
-        Assert.Equal(expected, Lines().Where(line => line.StartsWith("never", StringComparison.Ordinal)));
+        Assert.Equal(expected, Lines().Where(line => line.StartsWith("never")));
     }
 
     [Fact]
@@ -75,7 +75,7 @@ public sealed class ReportTests : IDisposable
         Assert.Equal(6, code);
         Assert.Equal(["FAILED: at 3 ms: two lead", "trace hash: 0123456789abcdef"], lines[^2..]);
         Assert.Contains("it happens", lines);
-        Assert.DoesNotContain(lines, line => line.Contains("again", StringComparison.Ordinal));
+        Assert.DoesNotContain(lines, line => line.Contains("again"));
     }
 
     private static SimulationResult Made(ulong seed, string? failure)

@@ -78,7 +78,7 @@ public sealed class DataDirectoryTests
         ScriptedDisk disk = Formed();
         using DataDirectory first = DataDirectory.Open(disk, Root);
 
-        Assert.Contains("another process", Refused(disk).Message, StringComparison.Ordinal);
+        Assert.Contains("another process", Refused(disk).Message);
         first.Dispose();
         using DataDirectory second = DataDirectory.Open(disk, Root);
         Assert.NotNull(second.Identity);
@@ -93,7 +93,7 @@ public sealed class DataDirectoryTests
         disk.CreateDirectory(System.IO.Path.GetDirectoryName($"{Root}/{file}")!);
         disk.SetContent($"{Root}/{file}", [1]);
 
-        Assert.Contains($"not a node's directory (it holds {file.Split('/')[0]})", Refused(disk).Message, StringComparison.Ordinal);
+        Assert.Contains($"not a node's directory (it holds {file.Split('/')[0]})", Refused(disk).Message);
     }
 
     [Fact]
@@ -102,7 +102,7 @@ public sealed class DataDirectoryTests
         ScriptedDisk disk = new();
         disk.CreateDirectory(Root + "/photos");
 
-        Assert.Contains("photos", Refused(disk).Message, StringComparison.Ordinal);
+        Assert.Contains("photos", Refused(disk).Message);
     }
 
     [Fact]
@@ -150,12 +150,12 @@ public sealed class DataDirectoryTests
     public void Identity_NewerFormat_RefusedWithReason()
     {
         ScriptedDisk disk = Formed();
-        string text = System.Text.Encoding.UTF8.GetString(disk.Content(IdentityPath)).Replace("\"format\": 1", "\"format\": 2", StringComparison.Ordinal);
-        int end = text.IndexOf(",\n  \"crc32c\"", StringComparison.Ordinal);
+        string text = System.Text.Encoding.UTF8.GetString(disk.Content(IdentityPath)).Replace("\"format\": 1", "\"format\": 2");
+        int end = text.IndexOf(",\n  \"crc32c\"");
         uint crc = Crc32C.Compute(System.Text.Encoding.UTF8.GetBytes(text[..end]));
         disk.SetContent(IdentityPath, System.Text.Encoding.UTF8.GetBytes($"{text[..end]},\n  \"crc32c\": \"{crc:x8}\"\n}}\n"));
 
-        Assert.Contains("format 2", Refused(disk).Message, StringComparison.Ordinal);
+        Assert.Contains("format 2", Refused(disk).Message);
     }
 
     [Fact]
@@ -164,7 +164,7 @@ public sealed class DataDirectoryTests
         ScriptedDisk disk = Formed();
         disk.SetContent(IdentityPath, new byte[IdentityFile.MaxLengthBytes + 1]);
 
-        Assert.Contains("but can have at most", Refused(disk).Message, StringComparison.Ordinal);
+        Assert.Contains("but can have at most", Refused(disk).Message);
     }
 
     [Theory]
@@ -175,7 +175,7 @@ public sealed class DataDirectoryTests
         ScriptedDisk disk = Formed();
         disk.Delete($"{Root}/wal/{missing}");
 
-        Assert.Contains("missing", Refused(disk).Message, StringComparison.Ordinal);
+        Assert.Contains("missing", Refused(disk).Message);
     }
 
     [Fact]

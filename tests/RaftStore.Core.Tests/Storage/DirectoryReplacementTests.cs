@@ -26,7 +26,7 @@ public sealed class DirectoryReplacementTests
         Assert.Equal(Coming, Held(disk));
         Assert.Equal(oldIdentity, disk.Content($"{Root}/before-{Coming}/identity.json"));
         Assert.Contains($"{Root}/before-{Coming}/wal/hardstate", disk.Paths);
-        Assert.Contains(disk.Paths, path => path.StartsWith($"{Root}/before-{Coming}/snapshots/", StringComparison.Ordinal));
+        Assert.Contains(disk.Paths, path => path.StartsWith($"{Root}/before-{Coming}/snapshots/"));
     }
 
     [Fact]

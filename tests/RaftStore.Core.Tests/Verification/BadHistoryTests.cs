@@ -13,7 +13,7 @@ public sealed class BadHistoryTests
             Get(2, "k", "c", 8, 9));
         Assert.Equal("No order explains these 3 operations on 'k'", violation.Title);
         Assert.Contains("From 4 to 5, client 2 reads 'k': found 'a'.", violation.Sentences);
-        Assert.Contains("client 2 reads 'k' (found 'a')", violation.Sentences[^1], StringComparison.Ordinal);
+        Assert.Contains("client 2 reads 'k' (found 'a')", violation.Sentences[^1]);
     }
 
     [Fact]
@@ -40,7 +40,7 @@ public sealed class BadHistoryTests
 
     [Fact]
     public void DirtyRead_WriteNotApplied_IsFound()
-        => Assert.Contains("reported as not applied", AssertBad(2, PutDropped(1, "k", "a", 0, 1), Get(2, "k", "a", 2, 3)).Title, StringComparison.Ordinal);
+        => Assert.Contains("reported as not applied", AssertBad(2, PutDropped(1, "k", "a", 0, 1), Get(2, "k", "a", 2, 3)).Title);
 
     [Fact]
     public void DirtyRead_FailedCondition_IsFound()
@@ -48,7 +48,7 @@ public sealed class BadHistoryTests
 
     [Fact]
     public void Value_NeverWritten_IsFound()
-        => Assert.Contains("which no write explains", AssertBad(1, Put(1, "k", "a", 0, 1), Get(2, "k", "q", 2, 3)).Title, StringComparison.Ordinal);
+        => Assert.Contains("which no write explains", AssertBad(1, Put(1, "k", "a", 0, 1), Get(2, "k", "q", 2, 3)).Title);
 
     [Fact]
     public void Value_SeenBeforeItWasSent_IsFound() => AssertBad(2, Get(2, "k", "a", 0, 1), Put(1, "k", "a", 2, 3));
@@ -58,7 +58,7 @@ public sealed class BadHistoryTests
     {
         AssertBad(3, PutUnknown(1, "k", "a", 0), Get(2, "k", "a", 1, 2), Put(2, "k", "b", 3, 4), Get(2, "k", "a", 5, 6));
         Violation told = AssertBad(2, PutUnknown(1, "k", "a", 0), Get(2, "k", "a", 1, 2, 3, 3), Put(2, "k", "b", 3, 4, 4), Get(2, "k", "a", 5, 6, 5, 5));
-        Assert.Contains("took effect twice", told.Title, StringComparison.Ordinal);
+        Assert.Contains("took effect twice", told.Title);
     }
 
     [Fact]
@@ -97,15 +97,15 @@ public sealed class BadHistoryTests
         AssertBad(2, Put(1, "k", "a", 0, 1, 1), PutRefused(2, "k", "b", 2, 3, Precondition.IfRevision(1)));
         AssertBad(1, PutRefused(2, "k", "b", 2, 3, Precondition.IfAbsent));
         Assert.Contains("reports the state that the condition required",
-            AssertBad(1, Put(1, "k", "a", 0, 1, 1), PutRefused(2, "k", "b", 2, 3, Precondition.IfRevision(1), 1, 1)).Title, StringComparison.Ordinal);
+            AssertBad(1, Put(1, "k", "a", 0, 1, 1), PutRefused(2, "k", "b", 2, 3, Precondition.IfRevision(1), 1, 1)).Title);
     }
 
     [Fact]
     public void Range_MissesKey_IsFound()
     {
         Violation violation = AssertBad(2, Put(1, "a", "1", 0, 1, 1), Put(1, "b", "2", 2, 3, 2), Range(2, "a", "z", 4, 5, 2, Item("b", "2", 2)));
-        Assert.Contains("misses 'a'", violation.Title, StringComparison.Ordinal);
-        Assert.Contains("1 keys at revision 2, 'a' not among them", violation.Text, StringComparison.Ordinal);
+        Assert.Contains("misses 'a'", violation.Title);
+        Assert.Contains("1 keys at revision 2, 'a' not among them", violation.Text);
     }
 
     [Fact]
@@ -142,8 +142,7 @@ public sealed class BadHistoryTests
 
     [Fact]
     public void Response_OlderThanEarlierResponse_IsFound()
-        => Assert.Contains("though revision 7 had been returned", AssertBad(2, Put(1, "other", "x", 0, 1, 7), Get(2, "k", null, 2, 3, 0, 6)).Title,
-            StringComparison.Ordinal);
+        => Assert.Contains("though revision 7 had been returned", AssertBad(2, Put(1, "other", "x", 0, 1, 7), Get(2, "k", null, 2, 3, 0, 6)).Title);
 
     [Fact]
     public void Write_RevisionAlreadyReturned_IsFound() => AssertBad(2, Put(1, "k", "a", 0, 1, 3), Put(2, "l", "b", 2, 3, 3));

@@ -12,12 +12,12 @@ public sealed class ExampleTests
     [InlineData("javascript", ".mjs")]
     public void Example_Source_IsShownOnAPage(string language, string ending)
     {
-        string pages = string.Concat(Repository.Files(".md").Where(path => path.StartsWith("docs/", StringComparison.Ordinal)).Select(Repository.Read));
-        string[] files = [.. Repository.Files(ending).Where(path => path.StartsWith($"samples/{language}/", StringComparison.Ordinal))];
+        string pages = string.Concat(Repository.Files(".md").Where(path => path.StartsWith("docs/")).Select(Repository.Read));
+        string[] files = [.. Repository.Files(ending).Where(path => path.StartsWith($"samples/{language}/"))];
 
         Assert.NotEmpty(files);
         Assert.All(files, path =>
-            Assert.True(pages.Contains($"```{language}\n{Repository.Read(path)}```", StringComparison.Ordinal), $"Copy {path} into its page."));
+            Assert.True(pages.Contains($"```{language}\n{Repository.Read(path)}```"), $"Copy {path} into its page."));
     }
 
     [Theory]
@@ -49,7 +49,7 @@ public sealed class ExampleTests
         await holder.PrintsAsync("got the lock");
         using ServerProcess waiter = ServerProcess.StartProgram([.. lockCommand, "1"]);
         await holder.PrintsAsync("step 12");
-        Assert.DoesNotContain("got the lock", waiter.Output, StringComparison.Ordinal);
+        Assert.DoesNotContain("got the lock", waiter.Output);
 
         JsonElement held = (await http.JsonAsync("/v1/locks/demo-job"))!.Value;
         JsonElement revoked = await SendAsync(http, HttpMethod.Delete, $"/v1/leases/{held.GetProperty("lease").GetString()}", null);
@@ -88,6 +88,6 @@ public sealed class ExampleTests
     private static async Task ExitsAsync(ServerProcess program, int code, string text)
     {
         Assert.True(await program.ExitCodeAsync() == code, program.Output);
-        Assert.Contains(text, program.Output, StringComparison.Ordinal);
+        Assert.Contains(text, program.Output);
     }
 }

@@ -6,7 +6,7 @@ public sealed class SnippetTests
     /// <summary>The README, the documents, and the readme of each package.</summary>
     public static TheoryData<string> Documents =>
     [
-        .. Repository.Files(".md").Where(path => !path.StartsWith("src/", StringComparison.Ordinal) || IsOfAPackage(path))
+        .. Repository.Files(".md").Where(path => !path.StartsWith("src/") || IsOfAPackage(path))
             .Where(path => Snippets.AreIn(Repository.Read(path))),
     ];
 
@@ -19,7 +19,7 @@ public sealed class SnippetTests
     [InlineData("samples/Sample.AppHost/")]
     [InlineData("samples/Sample.Web/")]
     public void Sample_Sources_Compile(string folder) =>
-        AssertNone(Snippets.CheckProgram(Repository.Files(".cs").Where(path => path.StartsWith(folder, StringComparison.Ordinal))));
+        AssertNone(Snippets.CheckProgram(Repository.Files(".cs").Where(path => path.StartsWith(folder))));
 
     [Theory]
     [InlineData("await store.NoSuchMethodAsync();", "CS1061")]
@@ -27,8 +27,8 @@ public sealed class SnippetTests
     [InlineData("class Thing { public string Name = null; }", "CS8625")]
     [InlineData("int withoutASemicolon = 1", "CS1002")]
     public void Check_WrongSnippet_NamesItsLine(string code, string error) =>
-        Assert.Contains(Snippets.Check("x", $"# Title\n```csharp\n// Right.\n{code}\n```\n"), line => line.StartsWith("x(4,", StringComparison.Ordinal)
-            && line.Contains(error, StringComparison.Ordinal));
+        Assert.Contains(Snippets.Check("x", $"# Title\n```csharp\n// Right.\n{code}\n```\n"), line => line.StartsWith("x(4,")
+            && line.Contains(error));
 
     private static bool IsOfAPackage(string path) => Repository.Exists($"{Path.GetDirectoryName(path)}/PublicAPI.Shipped.txt");
 

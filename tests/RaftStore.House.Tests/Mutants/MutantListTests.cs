@@ -52,7 +52,7 @@ public sealed class MutantListTests
     {
         FormatException refusal = Assert.Throws<FormatException>(() => MutantList.Parse(list, "sample"));
 
-        Assert.Contains(named, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(named, refusal.Message);
     }
 
     [Fact]
@@ -72,7 +72,7 @@ public sealed class MutantListTests
     {
         FormatException refusal = Assert.Throws<FormatException>(() => Weaver.Weave("src/A/One.cs", source, MutantList.Parse(Sample, "sample")));
 
-        Assert.Contains(named, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(named, refusal.Message);
     }
 
     [Fact]
@@ -82,7 +82,7 @@ public sealed class MutantListTests
 
         FormatException refusal = Assert.Throws<FormatException>(() => Weaver.Weave("src/A/One.cs", Source, MutantList.Parse(list, "sample")));
 
-        Assert.Contains("change the same lines", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("change the same lines", refusal.Message);
     }
 
     [Fact]
@@ -102,7 +102,7 @@ public sealed class MutantListTests
         {
             string source = File.ReadAllText(Path.Combine(Repository.Root, path));
             string woven = Weaver.Weave(path, source, mutants);
-            Assert.StartsWith("src/", path, StringComparison.Ordinal);
+            Assert.StartsWith("src/", path);
             Assert.NotEqual(source, woven);
         }
     }
@@ -114,8 +114,8 @@ public sealed class MutantListTests
 
         foreach (KnownMutant mutant in MutantList.ReadAll(Repository.Root))
         {
-            string row = Assert.Single(rows, row => row.StartsWith($"| `{mutant.Name}` |", StringComparison.Ordinal));
-            Assert.Contains(mutant.Test is { } test ? $"`{test.Name}`" : $"| {mutant.Scenario} |", row, StringComparison.Ordinal);
+            string row = Assert.Single(rows, row => row.StartsWith($"| `{mutant.Name}` |"));
+            Assert.Contains(mutant.Test is { } test ? $"`{test.Name}`" : $"| {mutant.Scenario} |", row);
         }
     }
 

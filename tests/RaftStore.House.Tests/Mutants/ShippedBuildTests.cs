@@ -60,5 +60,5 @@ public sealed class ShippedBuildTests
     }
 
     private static bool IsOurs(string path) => Path.GetFileName(path) is { } name
-        && (name.StartsWith("RaftStore.", StringComparison.Ordinal) || name is "raftstore.dll" or "kvctl.dll");
+        && (name.StartsWith("RaftStore.") || name is "raftstore.dll" or "kvctl.dll");
 }

@@ -9,7 +9,7 @@ internal sealed class SourceProject(string name, string xml)
 
     public static IReadOnlyList<SourceProject> All { get; } =
     [
-        .. Repository.Files(".csproj").Where(path => path.StartsWith("src/", StringComparison.Ordinal))
+        .. Repository.Files(".csproj").Where(path => path.StartsWith("src/"))
             .Select(path => new SourceProject(Path.GetFileNameWithoutExtension(path), Repository.Read(path))),
     ];
 

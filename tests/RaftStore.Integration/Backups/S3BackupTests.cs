@@ -59,9 +59,8 @@ public sealed class S3BackupTests : IDisposable
 
         Array.ForEach(Directory.GetDirectories(cluster.Directory), data => Directory.Delete(data, recursive: true));
         string[] source = [Target, "--s3-endpoint", s3.Endpoint, "--key-file", key];
-        Assert.DoesNotContain("gap", await KvctlAsync(["verify", .. source]), StringComparison.Ordinal);
-        Assert.Contains($"restored revision {good} ", await KvctlAsync(["restore", .. source, "--time", time, "--data", $"{_directory}/by-time"]),
-            StringComparison.Ordinal);
+        Assert.DoesNotContain("gap", await KvctlAsync(["verify", .. source]));
+        Assert.Contains($"restored revision {good} ", await KvctlAsync(["restore", .. source, "--time", time, "--data", $"{_directory}/by-time"]));
         using TestCluster restored = new(1, flags);
         TestNode only = restored.Nodes[0];
         await KvctlAsync(["restore", .. source, "--revision", $"{mistake - 1}", "--data", only.DataPath, "--name", only.Name, "--peer", only.PeerAddress]);
@@ -73,7 +72,7 @@ public sealed class S3BackupTests : IDisposable
         Assert.Equal(expected, await Items(again).ToArrayAsync());
         Assert.Contains(await again.Auth.ListUsersAsync(), user => user.Name == "alice");
         await StatusAsync(restored, again, status => status.Backups.Count > 0);
-        Assert.Contains(before, await KvctlAsync(["list", .. source]), StringComparison.Ordinal);
+        Assert.Contains(before, await KvctlAsync(["list", .. source]));
     }
 
     [Theory]
@@ -110,12 +109,12 @@ public sealed class S3BackupTests : IDisposable
         string verified = await KvctlAsync(["verify", .. source]);
         string output = await KvctlAsync(["restore", .. source, "--data", only.DataPath, "--name", only.Name, "--peer", only.PeerAddress]);
         TestContext.Current.TestOutputHelper!.WriteLine($"a backup of {backupBytes >> 20} MiB took the node from {idleBytes >> 20} to {peakBytes >> 20} MiB\n"
-            + $"{node.Output.Split('\n').First(line => line.Contains("is verified", StringComparison.Ordinal))}\n{verified}\n{output}");
+            + $"{node.Output.Split('\n').First(line => line.Contains("is verified"))}\n{verified}\n{output}");
         only.Start();
         await restored.AllReadyAsync();
 
         using RaftStoreClient again = Connect(restored.Nodes);
-        Assert.Contains(": 1100000 keys", output.Replace(",", "", StringComparison.Ordinal), StringComparison.Ordinal);
+        Assert.Contains(": 1100000 keys", output.Replace(",", ""));
         Assert.Equal(expected, await DigestAsync(again));
         Assert.InRange(peakBytes - idleBytes, long.MinValue, backupBytes / 3);
 
@@ -142,7 +141,7 @@ public sealed class S3BackupTests : IDisposable
         await cluster.Nodes[0].StopAsync();
         using ServerProcess node = ServerProcess.Start([.. cluster.Nodes[0].Arguments, "--backup-keep", "1", "--backup-key-file", await KeyFileAsync()]);
 
-        await Eventually.HoldsAsync("the old changes are deleted", () => Task.FromResult(CountChanges() <= 10), () => node.Output);
+        await Eventually.HoldsAsync("the old changes are deleted", () => CountChanges() <= 10, () => node.Output);
 
         int CountChanges() => bucket.List($"{id}/changes", "", "z").Count();
     }
@@ -161,7 +160,7 @@ public sealed class S3BackupTests : IDisposable
         s3.Signal(fault == "hangs" ? Signals.Stop : Signals.Kill);
         long last = await PutUntilEveryNodeFailsAsync(cluster, client);
         Assert.Contains("backups are failing on n1, n2, n3",
-            await Programs.RunAsync([.. Programs.Kvctl, "status", "--endpoints", cluster.Nodes[0].ClientAddress]), StringComparison.Ordinal);
+            await Programs.RunAsync([.. Programs.Kvctl, "status", "--endpoints", cluster.Nodes[0].ClientAddress]));
         if (fault == "hangs")
         {
             s3.Signal(Signals.Continue);
@@ -172,7 +171,7 @@ public sealed class S3BackupTests : IDisposable
         }
 
         await StatusAsync(cluster, client, status => status.ArchivedRevision >= last && status.LastError is null);
-        Assert.Contains($"restorable: revisions 1 to {last},", await KvctlAsync("verify", Target, "--s3-endpoint", s3.Endpoint), StringComparison.Ordinal);
+        Assert.Contains($"restorable: revisions 1 to {last},", await KvctlAsync("verify", Target, "--s3-endpoint", s3.Endpoint));
     }
 
     // Defect: the SDK waited for the body on a thread that also serves the sockets of clients.
@@ -224,7 +223,7 @@ public sealed class S3BackupTests : IDisposable
 
             // A running node would prune the backup during the restore.
             await Task.WhenAll(cluster.Nodes.Select(node => node.StopAsync()));
-            Assert.DoesNotContain(": 0 keys", await KvctlAsync(["restore", .. source, "--data", $"{_directory}/new"]), StringComparison.Ordinal);
+            Assert.DoesNotContain(": 0 keys", await KvctlAsync(["restore", .. source, "--data", $"{_directory}/new"]));
         }
         finally
         {
@@ -244,7 +243,7 @@ public sealed class S3BackupTests : IDisposable
         (int code, string output) = await Programs.TryRunAsync(
             ["env", "AWS_SECRET_ACCESS_KEY=wrong", .. Programs.Kvctl, "backup", "list", Target, "--s3-endpoint", s3.Endpoint]);
 
-        Assert.Contains("403 SignatureDoesNotMatch", output, StringComparison.Ordinal);
+        Assert.Contains("403 SignatureDoesNotMatch", output);
         Assert.Equal(4, code);
     }
 
@@ -274,8 +273,8 @@ public sealed class S3BackupTests : IDisposable
         using S3Target bucket = Open(s3);
         Assert.Empty(bucket.List($"{id}/{folder}", "", "z"));
         string[] source = [Target, "--s3-endpoint", s3.Endpoint];
-        Assert.Contains("restorable: revisions 1 to 11,", await KvctlAsync(["verify", .. source]), StringComparison.Ordinal);
-        Assert.Contains(": 10 keys", await KvctlAsync(["restore", .. source, "--data", $"{_directory}/data"]), StringComparison.Ordinal);
+        Assert.Contains("restorable: revisions 1 to 11,", await KvctlAsync(["verify", .. source]));
+        Assert.Contains(": 10 keys", await KvctlAsync(["restore", .. source, "--data", $"{_directory}/data"]));
     }
 
     [Theory]
@@ -300,18 +299,16 @@ public sealed class S3BackupTests : IDisposable
         string[] paths = [$"{id}/manifest", .. Paths("snapshots"), .. Paths("changes")], source = [Target, "--s3-endpoint", s3.Endpoint];
 
         Array.ForEach(paths, bucket.Delete);
-        Assert.Contains("--s3-version-at", (await Programs.TryRunAsync([.. Programs.Kvctl, "backup", "list", .. source])).Output, StringComparison.Ordinal);
-        Assert.Contains($"revisions 1 to {last},", await KvctlAsync(["verify", .. source, "--s3-version-at", "now"]), StringComparison.Ordinal);
-        Assert.Contains(": 1 key", await KvctlAsync(["restore", .. source, "--s3-version-at", "now", "--revision", "2", "--data", $"{_directory}/early"]),
-            StringComparison.Ordinal);
+        Assert.Contains("--s3-version-at", (await Programs.TryRunAsync([.. Programs.Kvctl, "backup", "list", .. source])).Output);
+        Assert.Contains($"revisions 1 to {last},", await KvctlAsync(["verify", .. source, "--s3-version-at", "now"]));
+        Assert.Contains(": 1 key", await KvctlAsync(["restore", .. source, "--s3-version-at", "now", "--revision", "2", "--data", $"{_directory}/early"]));
 
         // A server may round the time of a version down to a second.
         string before = DateTime.UtcNow.ToString("O", CultureInfo.InvariantCulture);
         await Eventually.PassAsync(TimeSpan.FromSeconds(1.5));
         Array.ForEach(paths, path => bucket.Write(path, sink => sink("ransom"u8)));
         Assert.NotEqual(0, (await Programs.TryRunAsync([.. Programs.Kvctl, "backup", "verify", .. source])).Code);
-        Assert.Contains(": 10 keys", await KvctlAsync(["restore", .. source, "--s3-version-at", before, "--data", $"{_directory}/data"]),
-            StringComparison.Ordinal);
+        Assert.Contains(": 10 keys", await KvctlAsync(["restore", .. source, "--s3-version-at", before, "--data", $"{_directory}/data"]));
 
         IEnumerable<string> Paths(string folder) => bucket.List($"{id}/{folder}", "", "z").Select(file => $"{id}/{folder}/{file.Name}");
     }
@@ -360,7 +357,7 @@ public sealed class S3BackupTests : IDisposable
         using TokenIssuer issuer = new();
         using S3Server s3 = new("minio") { Variables = issuer.MinioVariables };
         await s3.StartAsync();
-        await Eventually.HoldsAsync("MinIO prints the role", () => Task.FromResult(s3.Output.Contains("arn:minio:", StringComparison.Ordinal)));
+        await Eventually.HoldsAsync("MinIO prints the role", () => s3.Output.Contains("arn:minio:"));
         await File.WriteAllTextAsync($"{_directory}/token", issuer.Issue());
         string[] pod =
         [
@@ -377,7 +374,7 @@ public sealed class S3BackupTests : IDisposable
         string[] verify = [.. pod, .. Programs.Kvctl, "backup", "verify", Target, "--s3-endpoint", s3.Endpoint];
         await Programs.RunAsync(verify);
         await File.WriteAllTextAsync($"{_directory}/token", issuer.Issue(audience: "another"));
-        Assert.Contains("STS, for the role arn:minio:", (await Programs.TryRunAsync(verify)).Output, StringComparison.Ordinal);
+        Assert.Contains("STS, for the role arn:minio:", (await Programs.TryRunAsync(verify)).Output);
     }
 
     private static S3Target Open(S3Server s3, DateTime? versionAt = null) =>
@@ -425,7 +422,7 @@ public sealed class S3BackupTests : IDisposable
             {
                 last = await PutAsync(client, "during/", count: 5);
                 (_, string metrics) = await node.Http.SendJsonAsync(HttpMethod.Get, "/metrics", null);
-                return metrics.Contains("\nraftstore_backup_failing 1", StringComparison.Ordinal);
+                return metrics.Contains("\nraftstore_backup_failing 1");
             });
         }
 

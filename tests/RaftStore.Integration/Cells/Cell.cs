@@ -46,7 +46,7 @@ internal sealed class Cell(TestCluster cluster) : IDisposable
     {
         (int code, string output) = await Programs.TryRunAsync(
             [.. Programs.Kvctl, "mirror", "status", "--endpoints", Endpoints, "--prefix", prefix, "-o", "json"]);
-        Assert.True(code == (output.Contains("\"diverged\"", StringComparison.Ordinal) ? 6 : 0), $"{code}: {output}");
+        Assert.True(code == (output.Contains("\"diverged\"") ? 6 : 0), $"{code}: {output}");
         return JsonElement.Parse(output);
     }
 

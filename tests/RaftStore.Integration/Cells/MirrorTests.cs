@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using Grpc.Core;
 using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
@@ -51,7 +50,7 @@ public sealed class MirrorTests(ITestOutputHelper output)
         for (long revision = first + 1; revision <= last; revision++)
         {
             List<KeyValue> accounts = (await to.Client.ListAsync("bank/", request => request with { Revision = revision })).Kvs!;
-            Assert.Equal((Accounts, 0), (accounts.Count, accounts.Sum(item => int.Parse(item.Value.Span, CultureInfo.InvariantCulture))));
+            Assert.Equal((Accounts, 0), (accounts.Count, accounts.Sum(item => int.Parse(item.Value.Span))));
         }
 
         output.WriteLine($"{last - first} revisions of the copy checked, for {await from.RevisionAsync()} of the source");
@@ -95,7 +94,7 @@ public sealed class MirrorTests(ITestOutputHelper output)
             Assert.Equal((0, 0), (await to.CountAsync("p/k/", revision) % 50_000, await to.CountAsync("p/long/", revision) % 3));
         }
 
-        Assert.DoesNotContain("incomplete until", mirror.Output, StringComparison.Ordinal);
+        Assert.DoesNotContain("incomplete until", mirror.Output);
         output.WriteLine(mirror.Output);
     }
 
@@ -131,7 +130,7 @@ public sealed class MirrorTests(ITestOutputHelper output)
         await writing;
 
         await to.VerifyAsync(from, "bank/", mirror);
-        Assert.DoesNotContain("comparing", mirror.Output, StringComparison.Ordinal);
+        Assert.DoesNotContain("comparing", mirror.Output);
         Assert.Equal(1, (await to.Client.ListAsync("bank/filler/000000000000")).Kvs![0].Version);
     }
 
@@ -144,7 +143,7 @@ public sealed class MirrorTests(ITestOutputHelper output)
         await from.WriteAsync(Cell.Put("p/gone", "1"), Cell.Put("p/long", new string('v', 100_000)));
         using (ServerProcess waiting = ServerProcess.StartProgram(to.Mirror(from, "p/")))
         {
-            await Eventually.HoldsAsync("the quota is reported", () => Task.FromResult(waiting.Output.Contains("retrying")), () => waiting.Output);
+            await Eventually.HoldsAsync("the quota is reported", () => waiting.Output.Contains("retrying"), () => waiting.Output);
             await Programs.RunAsync([.. Programs.Kvctl, "settings", "set", "quotaBytes=1GiB", "--endpoints", to.Endpoints]);
             await to.VerifyAsync(from, "p/", waiting);
         }
@@ -185,7 +184,7 @@ public sealed class MirrorTests(ITestOutputHelper output)
             "--rate", "300", "--report", Path.Combine(from.Cluster.Directory, "report.html")]);
 
         output.WriteLine(report);
-        Assert.Contains("comparisons of the mirror", report, StringComparison.Ordinal);
+        Assert.Contains("comparisons of the mirror", report);
         Assert.Equal((0, 0), (await to.CountAsync("check/"), await to.CountAsync("__mirror/")));
     }
 

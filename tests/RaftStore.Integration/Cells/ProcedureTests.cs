@@ -36,7 +36,7 @@ public sealed class ProcedureTests : IDisposable
         }
 
         Assert.Equal(6, (await early).Code);
-        Assert.Contains("still writes", (await early).Output, StringComparison.Ordinal);
+        Assert.Contains("still writes", (await early).Output);
         await old.Client.PutAsync("orders/2", "last");
         await Programs.RunAsync(Shell(steps[2]));
         Assert.Equal(0, await mirror.ExitCodeAsync());
@@ -66,7 +66,7 @@ public sealed class ProcedureTests : IDisposable
         await Eventually.HoldsAsync("the lag exceeds the lease's time", async () => (await standby.StatusAsync("")).GetProperty("lagSeconds").GetDouble() > 7);
         Assert.False((await standby.StatusAsync("")).TryGetProperty("lagRevisions", out _));
         Assert.Equal(1, await standby.CountAsync("leased"));
-        Assert.Contains("may be missing", await Programs.RunAsync(Shell(Blocks("## Promote the standby")[0])), StringComparison.Ordinal);
+        Assert.Contains("may be missing", await Programs.RunAsync(Shell(Blocks("## Promote the standby")[0])));
         await standby.Client.PutAsync("k/2", "new");
         mirror.Signal(Signals.Continue);
         primary.Cluster.Nodes[0].Start();
@@ -98,8 +98,8 @@ public sealed class ProcedureTests : IDisposable
             kvctl put orders/1 first --ttl 1h --context old --user admin
             """));
         string arguments = string.Join(' ', Regex.Matches(Page, @"^ +- (--\S+)$", RegexOptions.Multiline).Select(match => $"'{match.Groups[1].Value}'"))
-            .Replace("/etc/", "", StringComparison.Ordinal).Replace("orders.primary.example.com:7400", $"localhost:{from}", StringComparison.Ordinal)
-            .Replace("raftstore:7400", $"localhost:{to}", StringComparison.Ordinal).Replace("[::]:7402", $"[::]:{metrics}", StringComparison.Ordinal);
+            .Replace("/etc/", "").Replace("orders.primary.example.com:7400", $"localhost:{from}")
+            .Replace("raftstore:7400", $"localhost:{to}").Replace("[::]:7402", $"[::]:{metrics}");
 
         using ServerProcess mirror = ServerProcess.StartProgram(Shell($"kvctl mirror {arguments}"));
         const string AsAdmin = "KVCTL_PASSWORD='long and secret' KVCTL_FROM_PASSWORD='long and secret' kvctl mirror";
@@ -107,10 +107,10 @@ public sealed class ProcedureTests : IDisposable
 
         using HttpClient http = new();
         string scraped = await http.GetStringAsync(new Uri($"http://localhost:{metrics}/metrics"));
-        Assert.Contains("kvctl_mirror_consistent{prefix=\"orders/\"} 1\n", scraped, StringComparison.Ordinal);
-        Assert.All(Regex.Matches(Page, @"kvctl_mirror_\w+"), name => Assert.Contains($"\n{name.Value}{{", scraped, StringComparison.Ordinal));
+        Assert.Contains("kvctl_mirror_consistent{prefix=\"orders/\"} 1\n", scraped);
+        Assert.All(Regex.Matches(Page, @"kvctl_mirror_\w+"), name => Assert.Contains($"\n{name.Value}{{", scraped));
         string others = arguments[..arguments.LastIndexOf(' ')];
-        Assert.Equal(7, (await Programs.TryRunAsync(Shell($"kvctl mirror {others.Replace("orders/", "users/", StringComparison.Ordinal)}"))).Code);
+        Assert.Equal(7, (await Programs.TryRunAsync(Shell($"kvctl mirror {others.Replace("orders/", "users/")}"))).Code);
         Assert.Equal(7, (await Programs.TryRunAsync(Shell($"kvctl mirror promote {others}"))).Code);
         await Programs.RunAsync(Shell($"kvctl mirror promote --keep-revision {others}"));
         Assert.Equal(0, await mirror.ExitCodeAsync());
@@ -124,7 +124,7 @@ public sealed class ProcedureTests : IDisposable
     private string[] Shell(string script)
     {
         string[] lines = [.. script.Trim().Split('\n').Select(line => line.Trim())];
-        lines[^1] = lines[^1].StartsWith("kvctl ", StringComparison.Ordinal) ? $"exec \"${{program[@]}}\" {lines[^1]["kvctl ".Length..]}" : lines[^1];
+        lines[^1] = lines[^1].StartsWith("kvctl ") ? $"exec \"${{program[@]}}\" {lines[^1]["kvctl ".Length..]}" : lines[^1];
         string start = $"cd '{_directory}'; export XDG_CONFIG_HOME=$PWD; program=(\"$@\"); kvctl() {{ \"${{program[@]}}\" \"$@\"; }}";
         return ["bash", "-ec", string.Join('\n', [start, .. lines]), "bash", .. Programs.Kvctl];
     }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using Grpc.Core;
@@ -58,7 +57,7 @@ internal sealed partial class MeteredCluster(int costLimit) : IDisposable
         if (Estimate().Match(usage.Refusal ?? "") is { Success: true } refused)
         {
             usage = await MeasureAsync(scenario, request, watches);
-            usage = usage with { Estimate = Estimate().IsMatch(usage.Refusal ?? "") ? 0 : long.Parse(refused.Groups[1].Value, CultureInfo.InvariantCulture) };
+            usage = usage with { Estimate = Estimate().IsMatch(usage.Refusal ?? "") ? 0 : long.Parse(refused.Groups[1].Value) };
         }
 
         _storeKind = scenario.Changes == 0 && scenario.Call != Call.RevokeLease ? scenario.Store : null;

@@ -31,6 +31,6 @@ internal sealed partial class ProcessMeter(int processId)
     private static partial int GetTime(int clock, Span<long> time);
 
     private long BytesOf(string field) => 1024 * long.Parse(
-        File.ReadLines($"/proc/{processId}/status").First(line => line.StartsWith(field, StringComparison.Ordinal))[field.Length..^"kB".Length],
+        File.ReadLines($"/proc/{processId}/status").First(line => line.StartsWith(field))[field.Length..^"kB".Length],
         CultureInfo.InvariantCulture);
 }

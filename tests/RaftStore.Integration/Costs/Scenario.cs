@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Globalization;
 
 namespace RaftStore.Integration.Costs;
 
@@ -135,7 +134,7 @@ internal sealed class Scenario(Call call, ImmutableSortedDictionary<Factor, int>
     {
         string[] words = text.Split(' ');
         return new Scenario(Enum.Parse<Call>(words[0]), words[1..].Select(word => word.Split('='))
-            .ToImmutableSortedDictionary(pair => Enum.Parse<Factor>(pair[0]), pair => int.Parse(pair[1], CultureInfo.InvariantCulture)));
+            .ToImmutableSortedDictionary(pair => Enum.Parse<Factor>(pair[0]), pair => int.Parse(pair[1])));
     }
 
     public bool Has(Factor factor) => this[factor] > 0;

@@ -34,9 +34,9 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
         Assertions.SetDefaultExpectTimeout((float)Eventually.Deadline.TotalMilliseconds / 2);
         Browser browser = new(playwright, chromium, await context.NewPageAsync());
         browser.Page.PageError += (_, error) => browser._errors.Enqueue(error);
-        browser.Page.Request += (_, request) => browser.FailIf(!request.Url.Contains(origin, StringComparison.Ordinal), request.Url);
+        browser.Page.Request += (_, request) => browser.FailIf(!request.Url.Contains(origin), request.Url);
         browser.Page.Console += (_, line) =>
-            browser.FailIf(line.Type == "error" && !line.Text.StartsWith("Failed to load resource", StringComparison.Ordinal), line.Text);
+            browser.FailIf(line.Type == "error" && !line.Text.StartsWith("Failed to load resource"), line.Text);
         await browser.Page.GotoAsync(origin + "/ui");
         return browser;
     }

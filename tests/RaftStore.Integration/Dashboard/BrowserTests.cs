@@ -69,7 +69,7 @@ public sealed class BrowserTests
         // The load goes to another node than the one that serves the page.
         await browser.FollowAsync("Load");
         await cluster.HoldsAsync("the page shows the load", async () => (await leader.Http.PutAsync("hot", "1")).Status == 200
-            && (await browser.Card("Hottest keys").InnerTextAsync()).Contains("100% writes", StringComparison.Ordinal)
+            && (await browser.Card("Hottest keys").InnerTextAsync()).Contains("100% writes")
             && Regex.IsMatch(await browser.Card("Request latency").InnerTextAsync(), $@"{leader.Name}\s*[\d.]+ m?s"));
         await Expect(browser.Card("Hottest keys").GetByRole(AriaRole.Link).First).ToHaveTextAsync("hot");
         await Expect(browser.Card("Busiest clients")).ToContainTextAsync("127.0.0.1");
@@ -197,7 +197,7 @@ public sealed class BrowserTests
 
         // A hidden tab frees its connection, and misses no change.
         bool isWatchClosed = false;
-        browser.Page.RequestFailed += (_, request) => isWatchClosed |= request.Url.Contains("/v1/watch", StringComparison.Ordinal);
+        browser.Page.RequestFailed += (_, request) => isWatchClosed |= request.Url.Contains("/v1/watch");
         await browser.SetHiddenAsync(true);
         await cluster.HoldsAsync("the watch is closed", () => Task.FromResult(isWatchClosed));
         await cluster.PutAsync(node, Markup, Markup);
@@ -319,7 +319,7 @@ public sealed class BrowserTests
         await browser.Page.RouteAsync(new Regex("v1/changes"), async route =>
         {
             IAPIResponse response = await route.FetchAsync();
-            string body = (await response.TextAsync()).Replace("InDoubt\":false", "InDoubt\":true", StringComparison.Ordinal);
+            string body = (await response.TextAsync()).Replace("InDoubt\":false", "InDoubt\":true");
             await route.FulfillAsync(new() { Response = response, Body = body });
         });
         await cluster.PutAsync(node, "old/2", "2");
@@ -439,7 +439,7 @@ public sealed class BrowserTests
 
         ServerProcess Start(TestNode node) => ServerProcess.Start(
         [
-            .. node.Arguments.Select(argument => argument.Replace("http:", "https:", StringComparison.Ordinal)),
+            .. node.Arguments.Select(argument => argument.Replace("http:", "https:")),
             $"--tls-cert={certs}/{node.Name}.crt", $"--tls-key={certs}/{node.Name}.key", $"--tls-client-ca={certs}/ca.crt", "--tls-client-auth=required",
             $"--peer-tls-cert={certs}/{node.Name}-peer.crt", $"--peer-tls-key={certs}/{node.Name}-peer.key", $"--peer-tls-ca={certs}/ca.crt",
         ]);

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
 
@@ -60,7 +59,7 @@ internal sealed class Session(EtcdTransport store) : IDisposable
         return _transcript;
     }
 
-    private static long Number(JsonNode? field) => field is null ? 0 : long.Parse(field.ToString(), CultureInfo.InvariantCulture);
+    private static long Number(JsonNode? field) => field is null ? 0 : long.Parse(field.ToString());
 
     private static string Text(JsonNode? bytes) => Encoding.Latin1.GetString(Convert.FromBase64String((string?)bytes ?? ""));
 
@@ -263,12 +262,12 @@ internal sealed class Session(EtcdTransport store) : IDisposable
     private async Task<string> EncodeAsync(Step step)
     {
         JsonNode request = JsonNode.Parse(step.Request)!;
-        long created = step.Request.Contains("@created", StringComparison.Ordinal)
+        long created = step.Request.Contains("@created")
             ? Number((await FindAsync((string)request["leader"]!["key"]!))?["create_revision"]) : 0;
         return Map(request, "", (name, value) => value.ToString() switch
         {
             "@created" => created == 0 ? _first : created,
-            ['@', .. string offset] => Math.Max(_first - 1, _current + int.Parse(offset, CultureInfo.InvariantCulture)),
+            ['@', .. string offset] => Math.Max(_first - 1, _current + int.Parse(offset)),
             string text when IsBytes(step, name) => Convert.ToBase64String(Encoding.Latin1.GetBytes(text)),
             _ => value,
         })!.ToJsonString();
@@ -288,7 +287,7 @@ internal sealed class Session(EtcdTransport store) : IDisposable
     }
 
     private static bool IsBytes(Step step, string field) =>
-        field is "key" or "range_end" or "value" || (field == "name" && !step.Path.StartsWith("auth/", StringComparison.Ordinal));
+        field is "key" or "range_end" or "value" || (field == "name" && !step.Path.StartsWith("auth/"));
 
     /// <summary>Copies JSON with its fields in order, and changes or drops its values.</summary>
     private static JsonNode? Map(JsonNode? node, string name, Func<string, JsonNode, JsonNode?> change) => node switch

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using RaftStore.Etcd;
 using RaftStore.Testing.Network;
 
@@ -120,7 +119,7 @@ public sealed class FailoverTests : IDisposable
     [Fact]
     public async Task Links_ResetAtRandomUnderCpuOverload_CauseNoElection()
     {
-        TimeSpan duration = TimeSpan.FromSeconds(int.Parse(Environment.GetEnvironmentVariable("OVERLOAD_SECONDS") ?? "60", CultureInfo.InvariantCulture));
+        TimeSpan duration = TimeSpan.FromSeconds(int.Parse(Environment.GetEnvironmentVariable("OVERLOAD_SECONDS") ?? "60"));
         TestCluster cluster = await StartAsync(3, hasProxies: true, ["--enable-fault-injection"]);
         long term = await cluster.TermAsync();
         Random random = new(1);

@@ -65,7 +65,7 @@ public sealed class ChartTests : IAsyncDisposable
 
         (int code, string output) = await Programs.TryRunAsync("helm", "template", $"{Repository.Root}/{Chart}", $"--set={values}");
 
-        Assert.True(code != 0 && output.Contains(advice, StringComparison.Ordinal), output);
+        Assert.True(code != 0 && output.Contains(advice), output);
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed class ChartTests : IAsyncDisposable
 
         Assert.All(["AWS_CA_BUNDLE, value: /etc/raftstore/s3-ca/", "mountPath: /etc/raftstore/s3-ca,", "AWS_ROLE_ARN", "mountPath: /etc/raftstore/s3-token,",
             "AWS_WEB_IDENTITY_TOKEN_FILE, value: /etc/raftstore/s3-token/token"], text => Assert.Equal(2, output.AsSpan().Count(text)));
-        Assert.Contains("serviceAccountToken: {path: token, audience: \"sts.amazonaws.com\"}", output, StringComparison.Ordinal);
+        Assert.Contains("serviceAccountToken: {path: token, audience: \"sts.amazonaws.com\"}", output);
         Assert.Equal("--backup-keep-daily=0", Assert.Single(Regex.Matches(output, @"--backup-keep\S*")).Value);
     }
 
@@ -115,8 +115,8 @@ public sealed class ChartTests : IAsyncDisposable
         Assert.Equal("kept", await KvctlAsync(2, "get", "k", "--consistency", "stale"));
 
         string deletion = Regex.Match(notes, "kubectl .* delete pvc .*").Value;
-        Assert.EndsWith("data-raftstore-3 data-raftstore-4", deletion, StringComparison.Ordinal);
-        Assert.Contains(deletion, (await _kubernetes.TryRunAsync(HelmCommand("replicas=5"))).Output, StringComparison.Ordinal);
+        Assert.EndsWith("data-raftstore-3 data-raftstore-4", deletion);
+        Assert.Contains(deletion, (await _kubernetes.TryRunAsync(HelmCommand("replicas=5"))).Output);
         await _kubernetes.RunAsync(deletion);
         await UpgradeAsync("replicas=5");
         await HasVotersAsync("1 2 6 7 8");
@@ -169,9 +169,9 @@ public sealed class ChartTests : IAsyncDisposable
         // A member that would stay is down.
         _kubernetes.Kubelet.Crash("raftstore-1");
         await Eventually.HoldsAsync(
-            "the leader notices", async () => (await TryKvctlAsync(0, "member", "list")).Output.Contains("unreachable", StringComparison.Ordinal));
+            "the leader notices", async () => (await TryKvctlAsync(0, "member", "list")).Output.Contains("unreachable"));
         Assert.NotEqual(0, (await _kubernetes.TryRunAsync(HelmCommand("replicas=3"))).Code);
-        Assert.Contains("Check raftstore-1 with kvctl status", _kubernetes.Kubelet.Logs, StringComparison.Ordinal);
+        Assert.Contains("Check raftstore-1 with kvctl status", _kubernetes.Kubelet.Logs);
         Assert.Equal("5", await GetAsync("statefulset/raftstore", "{.spec.replicas}"));
         await _kubernetes.RunAsync("kubectl delete pod raftstore-1");
         await HasVotersAsync("1 2 3 4 5");
@@ -184,8 +184,8 @@ public sealed class ChartTests : IAsyncDisposable
         _kubernetes.Kubelet.Crash("raftstore-1");
         _kubernetes.Kubelet.Crash("raftstore-2");
         await _kubernetes.RunAsync("kubectl delete --wait=false pvc data-raftstore-1 data-raftstore-2; kubectl delete pod raftstore-1 raftstore-2");
-        await Eventually.HoldsAsync("both wait", () => Task.FromResult(Enumerable.Range(1, 2).All(
-            pod => _kubernetes.Kubelet.LogOf($"raftstore-{pod}").Contains("waiting to join", StringComparison.Ordinal))), () => _kubernetes.Kubelet.Logs);
+        await Eventually.HoldsAsync("both wait", () => Enumerable.Range(1, 2).All(
+            pod => _kubernetes.Kubelet.LogOf($"raftstore-{pod}").Contains("waiting to join")), () => _kubernetes.Kubelet.Logs);
         Assert.Equal("False False", await GetAsync("pod raftstore-1 raftstore-2", "{.items[*].status.conditions[0].status}"));
         await _kubernetes.RunAsync(Guide("A lost majority") + "kubectl rollout status statefulset/raftstore --timeout=2m");
         Assert.Equal("kept", await KvctlAsync(2, "get", "k"));
@@ -205,7 +205,7 @@ public sealed class ChartTests : IAsyncDisposable
         long revision = (long)JsonNode.Parse(await KvctlAsync(0, "put", "k", "kept", "-o", "json"))!["revision"]!;
         await KvctlAsync(0, "del", "k");
         await PrintsAsync($"a backup every 10m, archived up to revision {revision + 1}\n", "backup", "list");
-        Assert.Contains(".snap.enc-", await KvctlAsync(0, "backup", "list"), StringComparison.Ordinal);
+        Assert.Contains(".snap.enc-", await KvctlAsync(0, "backup", "list"));
 
         await _kubernetes.RunAsync("helm uninstall raftstore --wait; kubectl delete pvc data-raftstore-0 --timeout=2m");
         await _kubernetes.RunAsync($"echo 'restore: {{args: [--revision={revision}]}}' >>values.yaml\n{Guide("Restore")}");
@@ -242,7 +242,7 @@ public sealed class ChartTests : IAsyncDisposable
     {
         string output = "";
         return Eventually.HoldsAsync($"kvctl prints '{text}'",
-            async () => (output = (await TryKvctlAsync(0, arguments)).Output).Contains(text, StringComparison.Ordinal),
+            async () => (output = (await TryKvctlAsync(0, arguments)).Output).Contains(text),
             () => $"{output}\n{_kubernetes.Kubelet.Logs}");
     }
 
@@ -284,7 +284,7 @@ public sealed class ChartTests : IAsyncDisposable
         string status = await _kubernetes.Network.RunAsync(
             "curl", "-sS", "--cacert", $"{files}/ca.crt", "--cert-type", "P12", "--cert", $"{files}/alice.p12:secret",
             "--connect-to", $"::{await GetAsync("pod raftstore-0", "{.status.podIP}")}:", "https://localhost:7400/ui/proxy/2/v1/status");
-        Assert.Contains("\"name\":\"raftstore-1\"", status, StringComparison.Ordinal);
+        Assert.Contains("\"name\":\"raftstore-1\"", status);
     }
 
     // Finds the targets as the Prometheus operator would.
@@ -299,7 +299,7 @@ public sealed class ChartTests : IAsyncDisposable
         Assert.Equal(3, addresses.Length);
         foreach (string address in addresses)
         {
-            Assert.Contains("raftstore_", await _kubernetes.Network.RunAsync("curl", "-fsS", $"http://{address}:{port}/metrics"), StringComparison.Ordinal);
+            Assert.Contains("raftstore_", await _kubernetes.Network.RunAsync("curl", "-fsS", $"http://{address}:{port}/metrics"));
         }
     }
 }

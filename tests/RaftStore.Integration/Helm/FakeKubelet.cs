@@ -212,7 +212,7 @@ internal sealed class FakeKubelet : IAsyncDisposable
         container.Process = _network.Start(container.Slot, container.CommandOf([], [.. entrypoint, .. Each(spec["args"]).Select(Expand)]));
 
         string Expand(JsonNode text) =>
-            variables.Aggregate((string)text!, (done, pair) => done.Replace($"$({pair.Key})", pair.Value, StringComparison.Ordinal));
+            variables.Aggregate((string)text!, (done, pair) => done.Replace($"$({pair.Key})", pair.Value));
     }
 
     /// <summary>Returns a volume's directory. It belongs to root and to the pod's <c>fsGroup</c>.</summary>

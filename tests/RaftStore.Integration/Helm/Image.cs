@@ -32,7 +32,7 @@ internal sealed class Image
         {
             // A build has an executable beside its assembly.
             _mounts.Add((Path.GetDirectoryName(path)!, $"/opt/{name}"));
-            File.CreateSymbolicLink($"{root}/usr/bin/{name}", $"/opt/{name}/{Path.GetFileName(path).Replace(".dll", "", StringComparison.Ordinal)}");
+            File.CreateSymbolicLink($"{root}/usr/bin/{name}", $"/opt/{name}/{Path.GetFileName(path).Replace(".dll", "")}");
         }
     }
 

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Integration.Hostile;
 
 /// <summary>A cgroup as a container has: a memory limit, no swap, and an equal share of the CPU. Dispose of it after its processes have ended.</summary>
@@ -70,5 +68,5 @@ internal sealed class MemoryCgroup : IDisposable
     }
 
     private long Read(string file, string name) => File.ReadLines(Path.Combine(_paths[0], file)).Select(line => line.Split(' '))
-        .Where(words => words[0] == name).Sum(words => long.Parse(words[1], CultureInfo.InvariantCulture));
+        .Where(words => words[0] == name).Sum(words => long.Parse(words[1]));
 }

@@ -72,10 +72,10 @@ public sealed class InstallTests
 
     private static async Task AssertDocumentedAsync(Machine n1)
     {
-        Assert.Contains("KVCTL_CLUSTER_ID", await n1.RunAsync("zcat /usr/share/man/man1/kvctl.1.gz"), StringComparison.Ordinal);
-        Assert.Contains("RAFTSTORE_PEER_TLS_CA", await n1.RunAsync("zcat /usr/share/man/man1/raftstore.1.gz"), StringComparison.Ordinal);
-        Assert.DoesNotContain("*options*", await n1.RunAsync("zcat /usr/share/man/man1/{kvctl,raftstore}.1.gz"), StringComparison.Ordinal);
-        Assert.Contains("--peer-tls-ca", await n1.RunAsync(". /usr/share/bash-completion/completions/raftstore; complete -p"), StringComparison.Ordinal);
+        Assert.Contains("KVCTL_CLUSTER_ID", await n1.RunAsync("zcat /usr/share/man/man1/kvctl.1.gz"));
+        Assert.Contains("RAFTSTORE_PEER_TLS_CA", await n1.RunAsync("zcat /usr/share/man/man1/raftstore.1.gz"));
+        Assert.DoesNotContain("*options*", await n1.RunAsync("zcat /usr/share/man/man1/{kvctl,raftstore}.1.gz"));
+        Assert.Contains("--peer-tls-ca", await n1.RunAsync(". /usr/share/bash-completion/completions/raftstore; complete -p"));
         Assert.Equal("snapshot", await n1.RunAsync("""
             . /usr/share/bash-completion/completions/kvctl
             COMP_LINE='kvctl sna' COMP_POINT=9 COMP_WORDS=(kvctl sna) COMP_CWORD=1

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Integration.Pods;
 
 namespace RaftStore.Integration.Install;
@@ -64,7 +63,7 @@ internal sealed class Machine(PodNetwork network, int pod, string image) : IAsyn
     {
         try
         {
-            return int.TryParse(File.ReadAllText($"/proc/{process}/task/{process}/children"), CultureInfo.InvariantCulture, out int child) ? child : null;
+            return int.TryParse(File.ReadAllText($"/proc/{process}/task/{process}/children"), out int child) ? child : null;
         }
         catch (IOException)
         {

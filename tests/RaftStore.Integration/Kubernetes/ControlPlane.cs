@@ -30,7 +30,7 @@ internal sealed class ControlPlane : IDisposable
         await Programs.RunAsync("kubeadm", "init", "phase", "kubeconfig", "controller-manager", "--config", await plane.WriteConfigAsync("{}"),
             "--kubeconfig-dir", plane._directory.FullName);
         string kubeconfig = await File.ReadAllTextAsync(plane.Kubeconfig);
-        await File.WriteAllTextAsync(plane.Kubeconfig, kubeconfig.Replace("192.0.2.1:6443", $"127.0.0.1:{plane._port}", StringComparison.Ordinal));
+        await File.WriteAllTextAsync(plane.Kubeconfig, kubeconfig.Replace("192.0.2.1:6443", $"127.0.0.1:{plane._port}"));
         SocketsHttpHandler handler = new() { MaxConnectionsPerServer = 32 };
         handler.SslOptions.CertificateChainPolicy = new X509ChainPolicy
         {

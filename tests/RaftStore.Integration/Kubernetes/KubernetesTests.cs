@@ -17,15 +17,15 @@ public sealed class KubernetesTests(ITestOutputHelper output)
         using Store store = new(plane.Pki, isEtcd: false);
         await store.StartAsync();
         string preflight = await plane.PreflightAsync(store);
-        Assert.Contains("validating the external etcd version", preflight, StringComparison.Ordinal);
-        Assert.DoesNotContain("ExternalEtcd", preflight, StringComparison.Ordinal);
+        Assert.Contains("validating the external etcd version", preflight);
+        Assert.DoesNotContain("ExternalEtcd", preflight);
         await plane.StartApiServerAsync(store, "--etcd-compaction-interval=5s");
         plane.StartControllers();
 
         await DeployAsync(plane, "web");
         await StoreLargeObjectsAsync(plane);
         await plane.HoldsAsync("it has compacted",
-            async () => (await store.EtcdctlAsync("get", "k", "--rev=2")).Output.Contains("compacted", StringComparison.Ordinal));
+            async () => (await store.EtcdctlAsync("get", "k", "--rev=2")).Output.Contains("compacted"));
 
         TestNode leader = await store.FindLeaderAsync();
         await WriteDuringAsync(plane, "kill", async () =>
@@ -68,7 +68,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
 
         using ServerProcess import = ServerProcess.StartProgram(store.KvctlCommand("import", "--from-etcd", etcd.Endpoints));
         await WriteDuringAsync(plane, "moving", () => Eventually.HoldsAsync(
-            "it follows etcd", () => Task.FromResult(import.Output.Contains("follow", StringComparison.Ordinal)), () => import.Output));
+            "it follows etcd", () => Task.FromResult(import.Output.Contains("follow")), () => import.Output));
         List<string> names = await plane.ListAsync(ConfigMaps);
         plane.KillApiServer();
         import.Signal(Signals.Interrupt);

@@ -34,7 +34,7 @@ public sealed class RoundTripTests : IDisposable
         await plane.CreateAsync(Collections[2], new { metadata = new { name = "event" }, involvedObject = new { @namespace = "default" } });
         await EditAsync(plane, "kept", "in etcd");
         await plane.HoldsAsync("it has compacted",
-            async () => (await etcd.EtcdctlAsync("get", "k", "--rev=2")).Output.Contains("compacted", StringComparison.Ordinal));
+            async () => (await etcd.EtcdctlAsync("get", "k", "--rev=2")).Output.Contains("compacted"));
         SortedDictionary<string, string> original = await ReadObjectsAsync(plane);
 
         await MoveAsync(plane, etcd, store);
@@ -83,8 +83,8 @@ public sealed class RoundTripTests : IDisposable
         using RealEtcd back = await RealEtcd.StartAsync($"{_directory}/back");
 
         Assert.Equal(original, await DescribeAccessAsync(back.Address));
-        Assert.Contains("app put app/k: True\n", original, StringComparison.Ordinal);
-        Assert.Contains("reader put app/k: False\n", original, StringComparison.Ordinal);
+        Assert.Contains("app put app/k: True\n", original);
+        Assert.Contains("reader put app/k: False\n", original);
     }
 
     private static async Task EditAsync(ControlPlane plane, string name, string text) =>
@@ -139,7 +139,7 @@ public sealed class RoundTripTests : IDisposable
         {
             foreach (string line in (string[])["get app/k", "get app/z", "get drop", "get y", "put app/k", "put drop", "put drop2", "put y"])
             {
-                string[] request = [.. line.Split(' '), .. line.StartsWith("put", StringComparison.Ordinal) ? (string[])["v"] : []];
+                string[] request = [.. line.Split(' '), .. line.StartsWith("put") ? (string[])["v"] : []];
                 (int code, _) = await Programs.TryRunAsync(
                     ["etcdctl", "--endpoints", address, "--dial-timeout", "1m", "--command-timeout", "1m", $"--user={login}", .. request]);
                 text += $"{(Logins.Contains(login) ? login.Split(':')[0] : login)} {line}: {code == 0}\n";

@@ -29,7 +29,7 @@ internal sealed class Store : ILauncher, IDisposable
 
     private TestNode First => Cluster.Nodes[0];
 
-    private string EtcdMembers => Cluster.InitialMembers.Replace("=", "=https://", StringComparison.Ordinal);
+    private string EtcdMembers => Cluster.InitialMembers.Replace("=", "=https://");
 
     private string[] Credentials =>
         ["--cacert", $"{_pki}/etcd/ca.crt", "--cert", $"{_pki}/apiserver-etcd-client.crt", "--key", $"{_pki}/apiserver-etcd-client.key"];

@@ -61,7 +61,7 @@ public sealed class TraceTests
         TestNode node = cluster.Nodes[0];
 
         await cluster.PutAsync(node, "a", "1");
-        await cluster.HoldsAsync("the failure is logged", () => Task.FromResult(node.Output.Contains("Spans were dropped", StringComparison.Ordinal)));
+        await cluster.HoldsAsync("the failure is logged", () => Task.FromResult(node.Output.Contains("Spans were dropped")));
 
         Assert.Equal(Outcome.Done, (await node.Http.PutAsync("a", "2")).Outcome);
         Assert.Equal(0, await node.StopAsync());

@@ -15,7 +15,7 @@ public sealed class PackageTests
 
     public static TheoryData<string> Shipped =>
     [
-        .. Repository.Files(".csproj").Where(path => Repository.Read(path).Contains("<ShipAsPackage>", StringComparison.Ordinal))
+        .. Repository.Files(".csproj").Where(path => Repository.Read(path).Contains("<ShipAsPackage>"))
             .Select(path => Path.GetFileNameWithoutExtension(path)),
     ];
 
@@ -30,8 +30,8 @@ public sealed class PackageTests
 
         Assert.Equal("The RaftStore authors", Named("authors").Single().Value);
         Assert.Equal("Apache-2.0", Named("license").Single().Value);
-        Assert.Contains("raftstore", Named("tags").Single().Value, StringComparison.Ordinal);
-        Assert.EndsWith(".", Named("description").Single().Value, StringComparison.Ordinal);
+        Assert.Contains("raftstore", Named("tags").Single().Value);
+        Assert.EndsWith(".", Named("description").Single().Value);
         Assert.NotEqual(0, package.GetEntry(Named("readme").Single().Value)!.Length);
         foreach (string framework in Libraries.Contains(id) ? ["net8.0", "net10.0"] : new[] { "net10.0" })
         {
@@ -60,7 +60,7 @@ public sealed class PackageTests
 
         string output = await Programs.RunAsync(workspace.PathOf("out/Consumer"), cluster.ConnectionString);
 
-        Assert.Contains("Everything works on .NET 8.", output, StringComparison.Ordinal);
+        Assert.Contains("Everything works on .NET 8.", output);
     }
 
     /// <summary>Here the program starts its own cluster, from the package RaftStore.Testing.</summary>
@@ -71,7 +71,7 @@ public sealed class PackageTests
         WriteConsumer(workspace, "net10.0", [.. Libraries, "RaftStore.Testing"]);
         await workspace.DotnetAsync("build", "Consumer", "--output", "out", "-warnaserror");
 
-        Assert.Contains("Everything works on .NET 10.", await workspace.DotnetAsync("out/Consumer.dll"), StringComparison.Ordinal);
+        Assert.Contains("Everything works on .NET 10.", await workspace.DotnetAsync("out/Consumer.dll"));
     }
 
     [Fact]
@@ -82,7 +82,7 @@ public sealed class PackageTests
     public async Task Sample_FromThePackages_PassesItsTestAndPublishesAParameter()
     {
         using Workspace workspace = new();
-        foreach (string path in Repository.Files("").Where(path => path.StartsWith("samples/", StringComparison.Ordinal)))
+        foreach (string path in Repository.Files("").Where(path => path.StartsWith("samples/")))
         {
             workspace.Write(path, Regex.Replace(
                 Repository.Read(path), """<ProjectReference Include="\.\./\.\./src/([\w.]+)/.*/>""", match => Workspace.Reference(match.Groups[1].Value)));
@@ -93,8 +93,8 @@ public sealed class PackageTests
         string manifest = workspace.PathOf("manifest.json");
         await workspace.DotnetAsync("run", "--no-build", "--project", "samples/Sample.AppHost", "--", "--publisher", "manifest", "--output-path", manifest);
         string published = await File.ReadAllTextAsync(manifest);
-        Assert.Contains("{store-connection-string.value}", published, StringComparison.Ordinal);
-        Assert.DoesNotContain("store-n1", published, StringComparison.Ordinal);
+        Assert.Contains("{store-connection-string.value}", published);
+        Assert.DoesNotContain("store-n1", published);
     }
 
     private static void AssertPassed(string output) => Assert.Matches(@"Failed: +0, Passed: +[1-9]", output);

@@ -17,7 +17,7 @@ internal sealed class Workspace : IDisposable
         _root.CreateSubdirectory(".cache");
         foreach (DirectoryInfo package in new DirectoryInfo(shared).EnumerateDirectories())
         {
-            if (!package.Name.StartsWith("raftstore.", StringComparison.Ordinal))
+            if (!package.Name.StartsWith("raftstore."))
             {
                 Directory.CreateSymbolicLink(PathOf($".cache/{package.Name}"), package.FullName);
             }

@@ -31,7 +31,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
         await RollAsync(New);
         string status = await KvctlAsync(0, Nodes, "status");
-        Assert.Contains("The upgrade is not finalized", status, StringComparison.Ordinal);
+        Assert.Contains("The upgrade is not finalized", status);
         await RollAsync(Old);
         await RollAsync(New);
         Assert.Equal(OldRules, await RulesAsync(await _cluster.LeaderAsync()));
@@ -89,8 +89,8 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
         string status = await KvctlAsync(0, Nodes, "status");
         output.WriteLine(status);
-        Assert.Contains("The members run different versions", status, StringComparison.Ordinal);
-        Assert.Contains("n2 supports only version", await KvctlAsync(3, [newer], "upgrade", "finalize"), StringComparison.Ordinal);
+        Assert.Contains("The members run different versions", status);
+        Assert.Contains("n2 supports only version", await KvctlAsync(3, [newer], "upgrade", "finalize"));
 
         // Each build joins the other through a snapshot.
         await DropOldestLogAsync();
@@ -166,7 +166,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
 
         using TestNode joining = new(_cluster, "n4") { Joins = Nodes[0].ClientAddress, DllPath = Old };
         joining.Start();
-        Assert.Contains("The build of n4 is too old", await RefusalAsync(joining), StringComparison.Ordinal);
+        Assert.Contains("The build of n4 is too old", await RefusalAsync(joining));
 
         Nodes[2].DllPath = New;
         Nodes[2].Start();

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
@@ -97,13 +96,13 @@ internal sealed partial class WideAreaCluster : IDisposable
         foreach ((string direction, int from, int to) in new[] { ("LR", link.Left, link.Right), ("RL", link.Right, link.Left) })
         {
             // wirefilter takes one command per read, so wait for each response.
-            await socket.SendAsync(Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"delay {direction} {delayMs(from, to)}\n")));
+            await socket.SendAsync(Encoding.ASCII.GetBytes($"delay {direction} {delayMs(from, to)}\n"));
             string? line;
             do
             {
                 line = await responses.ReadLineAsync();
             }
-            while (line is not null && !line.StartsWith("VDEwf$ ", StringComparison.Ordinal));
+            while (line is not null && !line.StartsWith("VDEwf$ "));
 
             Assert.Equal("VDEwf$ 1000 Success", line);
         }
@@ -147,7 +146,7 @@ internal sealed partial class WideAreaCluster : IDisposable
             status = JsonNode.Parse(await _http.GetStringAsync($"{UrlOf(asked)}/v1/status"))!;
             return (string?)status["leader"] is { Length: > 0 };
         });
-        return (int.Parse(((string)status["leader"]!)[1..], CultureInfo.InvariantCulture), long.Parse($"{status["term"]}", CultureInfo.InvariantCulture));
+        return (int.Parse(((string)status["leader"]!)[1..]), long.Parse($"{status["term"]}"));
     }
 
     public void Dispose()

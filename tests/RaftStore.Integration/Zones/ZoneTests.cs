@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using RaftStore.Integration.Pods;
 using static RaftStore.Integration.Zones.WideAreaCluster;
 
@@ -112,7 +111,7 @@ public sealed class ZoneTests(ITestOutputHelper output)
     public async Task Cluster_CpuOverloadedAndLinksReset_KeepsItsLeader()
     {
         Requires.Programs("nft");
-        int seconds = int.Parse(Environment.GetEnvironmentVariable("OVERLOAD_SECONDS") ?? "600", CultureInfo.InvariantCulture);
+        int seconds = int.Parse(Environment.GetEnvironmentVariable("OVERLOAD_SECONDS") ?? "600");
         using WideAreaCluster cluster = await StartAsync((_, _) => 0, ThreeNodes);
         (int, long) before = await cluster.LeaderAsync();
         using CancellationTokenSource stop = new(TimeSpan.FromSeconds(seconds));

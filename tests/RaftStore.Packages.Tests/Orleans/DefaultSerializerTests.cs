@@ -44,7 +44,7 @@ public sealed class DefaultSerializerTests(Stores stores) : IDisposable
         Assert.Equal((0, null, 1), (read.Stock, read.Note, read.Sold));
         Assert.Equal(["new", "hot"], read.Tags);
         Assert.Equal(0, Assert.Single(await RoundTripAsync<List<PlainProduct>>([written], "list")).Stock);
-        Assert.Contains("\"Stock\":0", await stores.ForSilos.GetStringAsync(Key), StringComparison.Ordinal);
+        Assert.Contains("\"Stock\":0", await stores.ForSilos.GetStringAsync(Key));
     }
 
     [Fact]
@@ -103,7 +103,7 @@ public sealed class DefaultSerializerTests(Stores stores) : IDisposable
 
         var failure = await Assert.ThrowsAsync<OrleansException>(() => Storage.WriteStateAsync("state", _grain, state));
 
-        Assert.Contains("[GenerateSerializer]", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("[GenerateSerializer]", failure.Message);
         Assert.Null(await stores.ForSilos.GetAsync(Key));
     }
 

@@ -9,7 +9,7 @@ internal sealed class InterceptingHandler(HttpMessageHandler inner, Func<HttpReq
     protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
     {
         HttpResponseMessage response = await base.SendAsync(request, cancellationToken);
-        if (request.RequestUri!.AbsolutePath.StartsWith("/v1/kv", StringComparison.Ordinal) || request.RequestUri.AbsolutePath == "/v1/txn")
+        if (request.RequestUri!.AbsolutePath.StartsWith("/v1/kv") || request.RequestUri.AbsolutePath == "/v1/txn")
         {
             await response.Content.LoadIntoBufferAsync(cancellationToken);
             await afterResponse(request);

@@ -65,7 +65,7 @@ public sealed class RaftStoreGrainStorageTests(Stores stores) : GrainStorageCont
         var failure = AsTheCallerSeesIt(await Assert.ThrowsAsync<RaftStoreProviderException>(() => storage.WriteStateAsync("cart", Alice, state)));
 
         Assert.Equal((RaftStoreErrorCode.ValueTooLarge, WriteOutcome.NotApplied), (failure.Code, failure.Outcome));
-        Assert.Contains(Key, failure.Message, StringComparison.Ordinal);
+        Assert.Contains(Key, failure.Message);
         state.State.RemoveAt(1);
         await storage.WriteStateAsync("cart", Alice, state);
     }
@@ -96,7 +96,7 @@ public sealed class RaftStoreGrainStorageTests(Stores stores) : GrainStorageCont
         var failure = await Assert.ThrowsAsync<RaftStoreProviderException>(() => lossy.WriteStateAsync("cart", Alice, state));
 
         Assert.Equal(WriteOutcome.Unknown, AsTheCallerSeesIt(failure).Outcome);
-        Assert.Contains("may have been applied", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("may have been applied", failure.Message);
         IGrainStorage storage = await OpenAsync();
         await Eventually.HoldsAsync("the write is applied", async () => (await ReadAsync(storage)).RecordExists);
         await Assert.ThrowsAsync<InconsistentStateException>(() => storage.WriteStateAsync("cart", Alice, state));

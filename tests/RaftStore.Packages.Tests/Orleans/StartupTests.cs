@@ -21,8 +21,8 @@ public sealed class StartupTests(Stores stores) : ProviderTests
             await host.StartAsync();
         });
 
-        Assert.Contains(message, failure.Message, StringComparison.Ordinal);
-        Assert.DoesNotContain("secret", failure.Message, StringComparison.Ordinal);
+        Assert.Contains(message, failure.Message);
+        Assert.DoesNotContain("secret", failure.Message);
     }
 
     [Fact]
@@ -43,12 +43,12 @@ public sealed class StartupTests(Stores stores) : ProviderTests
     {
         var failure = Assert.Throws<OrleansConfigurationException>(Silo(silo => silo.UseRaftStoreClustering()).GetRequiredService<IMembershipTable>);
 
-        Assert.Contains("AddRaftStoreClient", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("AddRaftStoreClient", failure.Message);
     }
 
     [Fact]
     public Task Start_PrefixWithoutPermission_FailsAndNamesThePrefix() => Assert.AllAsync(Starts(stores.ForSilos, "theirs/"), async start =>
-        Assert.Contains("'theirs/", (await Assert.ThrowsAsync<OrleansConfigurationException>(start)).Message, StringComparison.Ordinal));
+        Assert.Contains("'theirs/", (await Assert.ThrowsAsync<OrleansConfigurationException>(start)).Message));
 
     [Fact]
     public async Task Start_DuringAnOutage_LeavesTheRetriesToOrleans()

@@ -107,7 +107,7 @@ public sealed class BoundaryTests
 
         string[] ends = await Task.WhenAll(starts.Select(start => TrickleAsync(server, start)));
 
-        Assert.All(ends, end => Assert.True(end.Length == 0 || end.StartsWith("HTTP/1.1 408 ", StringComparison.Ordinal), end));
+        Assert.All(ends, end => Assert.True(end.Length == 0 || end.StartsWith("HTTP/1.1 408 "), end));
         Assert.Equal(HttpStatusCode.NotFound, (await server.Client.GetAsync("/v1/kv/slow")).StatusCode);
     }
 
@@ -131,7 +131,7 @@ public sealed class BoundaryTests
                 }
             }
 
-            await TestServer.UntilAsync(() => Task.FromResult(Directory.GetFiles(Path.Combine(data, "snapshots"), "*.snap").Length > 0),
+            await TestServer.UntilAsync(() => Directory.GetFiles(Path.Combine(data, "snapshots"), "*.snap").Length > 0,
                 "a snapshot holds the keys too");
 
             string[] files = [.. Directory.EnumerateFileSystemEntries(parent.FullName, "*", SearchOption.AllDirectories)

@@ -131,8 +131,7 @@ public sealed class ChangeApiTests : IAsyncLifetime
         await ProblemAssert.IsAsync(ProblemType.KeyNotFound, await SendAsync("GET /v1/kv/k?at=7d"));
 
         await DoneAsync("POST /v1/compact", $$"""{"revision":{{last}}}""");
-        Assert.Contains($"The oldest revision left is {last}", await ProblemAssert.IsAsync(ProblemType.Compacted, await SendAsync($"GET /v1/kv/k?at={at}")),
-            StringComparison.Ordinal);
+        Assert.Contains($"The oldest revision left is {last}", await ProblemAssert.IsAsync(ProblemType.Compacted, await SendAsync($"GET /v1/kv/k?at={at}")));
         Assert.Equal(last, (await GetAsync<MomentResponse>("/v1/revision?at=9999-01-01T00:00:00Z")).Revision);
     }
 
@@ -211,7 +210,7 @@ public sealed class ChangeApiTests : IAsyncLifetime
 
         Assert.Equal(await first.EnsureSuccessStatusCode().Content.ReadAsStringAsync(), await retry.Content.ReadAsStringAsync());
         Assert.Contains("The oldest one left", await ProblemAssert.IsAsync(
-            ProblemType.Compacted, await SendAsync("POST /v1/revert?prefix=app/", body, idempotencyKey: "other")), StringComparison.Ordinal);
+            ProblemType.Compacted, await SendAsync("POST /v1/revert?prefix=app/", body, idempotencyKey: "other")));
         await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await SendAsync("POST /v1/revert?prefix=app/", """{"to":"1s"}""", idempotencyKey: "age"));
         Assert.Equal("newer", await DoneAsync("GET /v1/kv/app/k"));
     }

@@ -32,7 +32,7 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
         string id = (string)(await OneNode.JsonAsync(await node.Client.GetAsync("/v1/cluster")))["clusterId"]!;
 
         RawResponse refused = await PutAsync("00000000000000aa");
-        Assert.Contains(id, ProblemAssert.Is(ProblemType.WrongCluster, refused, isWrite: true), StringComparison.Ordinal);
+        Assert.Contains(id, ProblemAssert.Is(ProblemType.WrongCluster, refused, isWrite: true));
         Assert.Equal(id, refused.Headers["RaftStore-Cluster"]);
         Assert.Equal(HttpStatusCode.NotFound, (await node.Client.GetAsync($"/v1/kv/{key}")).StatusCode);
 
@@ -97,7 +97,7 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
             new StringContent("""{"name":"solo","peer":"127.0.0.1:1"}""", new MediaTypeHeaderValue("application/json")));
 
         string detail = await ProblemAssert.IsAsync(ProblemType.MemberConflict, response);
-        Assert.StartsWith("The name solo is taken", detail, StringComparison.Ordinal);
+        Assert.StartsWith("The name solo is taken", detail);
     }
 
     [Theory]
@@ -110,7 +110,7 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
 
         // etcd 3.5.30 has these paths and parameters, and manifests use them.
         Assert.Equal("ok\n", await node.Client.GetStringAsync(path + "/serializable_read"));
-        Assert.DoesNotContain("serializable", await node.Client.GetStringAsync(path + "?verbose&exclude=serializable_read&x=1"), StringComparison.Ordinal);
+        Assert.DoesNotContain("serializable", await node.Client.GetStringAsync(path + "?verbose&exclude=serializable_read&x=1"));
         Assert.Equal(HttpStatusCode.OK, (await node.SendAsync(HttpMethod.Head, path)).StatusCode);
     }
 
@@ -135,7 +135,7 @@ public sealed class ClusterApiTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal(PrometheusExporter.MediaType, response.Content.Headers.ContentType?.ToString());
         Assert.All(text.Split('\n', StringSplitOptions.RemoveEmptyEntries),
             line => Assert.Matches(@"^(# (HELP|TYPE) [a-z_]+ .+|[a-z_]+(\{[a-z_]+=""[^""]*""(,[a-z_]+=""[^""]*"")*\})? (\+Inf|[0-9.E+-]+))$", line));
-        Assert.Contains("raftstore_raft_role{role=\"leader\"} 1\n", text, StringComparison.Ordinal);
+        Assert.Contains("raftstore_raft_role{role=\"leader\"} 1\n", text);
         Assert.Matches("raftstore_http_requests_total\\{route=\"key\",method=\"PUT\",status=\"200\"\\} [1-9]", text);
         Assert.Matches("raftstore_http_requests_total\\{route=\"key\",method=\"GET\",status=\"404\"\\} [1-9]", text);
         Assert.Matches("raftstore_http_request_duration_seconds_bucket\\{route=\"key\",method=\"PUT\",le=\"\\+Inf\"\\} [1-9]", text);

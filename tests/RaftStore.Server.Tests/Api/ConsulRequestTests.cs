@@ -21,7 +21,7 @@ public sealed class ConsulRequestTests(OneNode node) : IClassFixture<OneNode>
 
         string text = await response.Content.ReadAsStringAsync();
         Assert.Equal((HttpStatusCode.BadRequest, "text/plain"), (response.StatusCode, response.Content.Headers.ContentType?.MediaType));
-        Assert.Contains(Page, text, StringComparison.Ordinal);
+        Assert.Contains(Page, text);
         Assert.InRange(text.Length, 1, 79);
         await AssertMissingAsync("consul-npm");
     }
@@ -31,7 +31,7 @@ public sealed class ConsulRequestTests(OneNode node) : IClassFixture<OneNode>
     {
         using HttpResponseMessage response = await SendAsync("PUT", "/v1/kv/consul-token", ("X-Consul-Token", "secret"));
 
-        Assert.Contains(Page, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, response), StringComparison.Ordinal);
+        Assert.Contains(Page, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, response));
         await AssertMissingAsync("consul-token");
     }
 
@@ -46,7 +46,7 @@ public sealed class ConsulRequestTests(OneNode node) : IClassFixture<OneNode>
     {
         using HttpResponseMessage response = await SendAsync(method, target);
 
-        Assert.Contains(Page, await ProblemAssert.IsAsync(ProblemType.InvalidParameter, response), StringComparison.Ordinal);
+        Assert.Contains(Page, await ProblemAssert.IsAsync(ProblemType.InvalidParameter, response));
         await AssertMissingAsync("consul-query");
     }
 
@@ -59,7 +59,7 @@ public sealed class ConsulRequestTests(OneNode node) : IClassFixture<OneNode>
     {
         using HttpResponseMessage response = await SendAsync(method, target);
 
-        Assert.Contains(Page, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, response), StringComparison.Ordinal);
+        Assert.Contains(Page, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, response));
     }
 
     [Theory]

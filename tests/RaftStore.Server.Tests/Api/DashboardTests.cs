@@ -26,13 +26,13 @@ public sealed partial class DashboardTests(OneNode node) : IClassFixture<OneNode
             string policy = Assert.Single(response.Headers.GetValues("Content-Security-Policy"));
 
             Assert.Equal(Repository.Read(Sources + file.AbsolutePath + (i == 0 ? "index.html" : "")), text);
-            Assert.StartsWith("default-src 'none'; script-src 'self';", policy, StringComparison.Ordinal);
-            Assert.DoesNotContain("unsafe", policy, StringComparison.Ordinal);
+            Assert.StartsWith("default-src 'none'; script-src 'self';", policy);
+            Assert.DoesNotContain("unsafe", policy);
             Assert.Equal(Path.GetExtension(file.AbsolutePath) == ".js", response.Content.Headers.ContentType!.MediaType == "text/javascript");
             found.AddRange([.. Reference().Matches(text).Select(match => new Uri(file, match.Groups["path"].Value)).Except(found)]);
         }
 
-        Assert.Empty(Repository.Files(".js", ".css").Where(path => path.StartsWith(Sources + "/ui/", StringComparison.Ordinal))
+        Assert.Empty(Repository.Files(".js", ".css").Where(path => path.StartsWith(Sources + "/ui/"))
             .Except(found.Select(file => Sources + file.AbsolutePath)));
     }
 
@@ -85,7 +85,7 @@ public sealed partial class DashboardTests(OneNode node) : IClassFixture<OneNode
 
         // With a Basic challenge, the browser would cover the login form with its own dialog.
         Assert.Equal((HttpStatusCode.Unauthorized, "Bearer"), (byCertificate.StatusCode, Assert.Single(byCertificate.Headers.WwwAuthenticate).Scheme));
-        Assert.Contains("cannot pass your certificate on", await byCertificate.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        Assert.Contains("cannot pass your certificate on", await byCertificate.Content.ReadAsStringAsync());
         Assert.Equal((HttpStatusCode.Forbidden, HttpStatusCode.OK), (forbidden.StatusCode, allowed.StatusCode));
         Assert.Equal((1, 1), ((int)faults["stallLogMs"]!, (int)faults["tickFactor"]!));
     }
@@ -97,7 +97,7 @@ public sealed partial class DashboardTests(OneNode node) : IClassFixture<OneNode
 
         string detail = await ProblemAssert.IsAsync(ProblemType.MemberUnreachable, await server.Client.GetAsync("/ui/proxy/1/v1/status"));
 
-        Assert.Contains("Check --advertise of lost", detail, StringComparison.Ordinal);
+        Assert.Contains("Check --advertise of lost", detail);
     }
 
     // A node that is cut off may not know that authentication is on, and may forward a request without credentials.
@@ -126,7 +126,7 @@ public sealed partial class DashboardTests(OneNode node) : IClassFixture<OneNode
 
         string detail = await ProblemAssert.IsAsync(ProblemType.Forbidden, await client.GetAsync("/ui/proxy/1/v1/status"));
 
-        Assert.Contains("a CA in --peer-tls-ca", detail, StringComparison.Ordinal);
+        Assert.Contains("a CA in --peer-tls-ca", detail);
     }
 
     private static TestServer StartWithTls(RaftStoreTestCertificates forClients, RaftStoreTestCertificates forPeers, string clientAuth)

@@ -84,7 +84,7 @@ public sealed class FramingTests(OneNode node) : IClassFixture<OneNode>
 
         string response = Encoding.ASCII.GetString(await SendAsync(key, "HTTP/1.1", headers + "\r\nConnection: close", body));
 
-        Assert.Contains("HTTP/1.1 200 OK", response, StringComparison.Ordinal);
+        Assert.Contains("HTTP/1.1 200 OK", response);
         Assert.Equal("x", await node.Client.GetStringAsync($"/v1/kv/{key}"));
     }
 

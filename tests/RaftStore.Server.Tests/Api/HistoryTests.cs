@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
@@ -36,12 +35,12 @@ public sealed class HistoryTests : IAsyncLifetime
             {
                 await ProblemAssert.IsAsync(ProblemType.KeyNotFound, response);
                 Assert.Equal(revision == gone, response.Headers.TryGetValues("RaftStore-Deleted-Revision", out IEnumerable<string>? deleted));
-                Assert.Equal(revision == gone ? gone.ToString(CultureInfo.InvariantCulture) : null, deleted?.Single());
+                Assert.Equal(revision == gone ? gone.ToString() : null, deleted?.Single());
                 continue;
             }
 
             Assert.Equal(value, await response.Content.ReadAsStringAsync());
-            Assert.Equal((three + 1).ToString(CultureInfo.InvariantCulture), response.Headers.GetValues("RaftStore-Revision").Single());
+            Assert.Equal((three + 1).ToString(), response.Headers.GetValues("RaftStore-Revision").Single());
         }
 
         using HttpResponseMessage second = await Client.GetAsync($"/v1/kv/k?revision={two}&consistency=stale");
@@ -121,7 +120,7 @@ public sealed class HistoryTests : IAsyncLifetime
 
         await ProblemAssert.IsAsync(ProblemType.Compacted, await CompactAsync($$"""{"revision":{{target}}}"""));
         string future = await ProblemAssert.IsAsync(ProblemType.FutureRevision, await CompactAsync($$"""{"revision":{{last + 1}}}"""));
-        Assert.Contains($"revision {last}", future, StringComparison.Ordinal);
+        Assert.Contains($"revision {last}", future);
         await TestServer.UntilAsync(async () => (long)(await JsonAsync("/v1/status"))["bytes"]! == 2 + 2 + 2,
             "what cannot be read any more is dropped while nobody writes");
     }
@@ -199,7 +198,7 @@ public sealed class HistoryTests : IAsyncLifetime
     private static string[] Keys(JsonObject page) => [.. page["items"]!.AsArray().Select(item => (string)item!["key"]!)];
 
     private static long Header(HttpResponseMessage response, string name) =>
-        long.Parse(response.Headers.GetValues(name).Single(), CultureInfo.InvariantCulture);
+        long.Parse(response.Headers.GetValues(name).Single());
 
     private static async Task<long> RevisionOfAsync(HttpResponseMessage response) => (long)(await OneNode.JsonAsync(response))["revision"]!;
 

@@ -138,7 +138,7 @@ public sealed class KeyReadTests(OneNode node) : IClassFixture<OneNode>
         RawResponse missing = await node.RawTargetAsync("HEAD", "/v1/kv/none");
 
         Assert.Equal((200, "5", 0), (response.Status, response.Headers["Content-Length"], response.Body.Length));
-        Assert.StartsWith("\"", response.Headers["ETag"], StringComparison.Ordinal);
+        Assert.StartsWith("\"", response.Headers["ETag"]);
         Assert.Equal((404, 0), (missing.Status, missing.Body.Length));
     }
 

@@ -98,7 +98,7 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
         foreach (HttpMethod method in new[] { HttpMethod.Put, HttpMethod.Delete })
         {
             using HttpResponseMessage response = await node.SendAsync(method, "/v1/kv/" + OneNode.Key(), (header, value));
-            Assert.Contains(header, await ProblemAssert.IsAsync(ProblemType.InvalidCondition, response), StringComparison.Ordinal);
+            Assert.Contains(header, await ProblemAssert.IsAsync(ProblemType.InvalidCondition, response));
         }
     }
 

@@ -22,7 +22,7 @@ public sealed class LeaseApiTests(OneNode node) : IClassFixture<OneNode>
         Assert.True(ApiDuration.TryParse((string?)lease["remaining"], out long remainingMs) && remainingMs is > 0 and <= 60_000, $"{lease}");
         Assert.Equal(id, (string?)(await ItemAsync(key))["lease"]);
         Assert.Contains(id, (await SendAsync(HttpMethod.Get, "/v1/leases", HttpStatusCode.OK))["leases"]!.AsArray().Select(one => (string?)one!["id"]));
-        Assert.Equal("""{"id":"ID","ttl":"1m"}""".Replace("ID", id, StringComparison.Ordinal),
+        Assert.Equal("""{"id":"ID","ttl":"1m"}""".Replace("ID", id),
             (await SendAsync(HttpMethod.Post, $"/v1/leases/{id}/keepalive", HttpStatusCode.OK)).ToJsonString());
 
         Assert.Equal(1, (long)(await SendAsync(HttpMethod.Delete, $"/v1/leases/{id}", HttpStatusCode.OK))["deleted"]!);
@@ -54,7 +54,7 @@ public sealed class LeaseApiTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("""{"ttl":"30s","id":5}""", "'id' must be a string")]
     [InlineData("""{"ttl":"30s","owner":"me"}""", "'owner'")]
     public async Task Grant_MalformedBody_Is400SayingWhy(string body, string why) =>
-        Assert.Contains(why, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await PostAsync(body)), StringComparison.Ordinal);
+        Assert.Contains(why, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await PostAsync(body)));
 
     [Fact]
     public async Task Put_WithTtl_ExpiresAndWatchersAreTold()
@@ -81,9 +81,9 @@ public sealed class LeaseApiTests(OneNode node) : IClassFixture<OneNode>
             """;
 
         using StringContent content = new(body, Encoding.UTF8, "application/json");
-        Assert.Contains("\"succeeded\":true", await (await node.Client.PostAsync("/v1/txn", content)).Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        Assert.Contains("\"succeeded\":true", await (await node.Client.PostAsync("/v1/txn", content)).Content.ReadAsStringAsync());
         using StringContent again = new(body, Encoding.UTF8, "application/json");
-        Assert.Contains("\"succeeded\":false", await (await node.Client.PostAsync("/v1/txn", again)).Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        Assert.Contains("\"succeeded\":false", await (await node.Client.PostAsync("/v1/txn", again)).Content.ReadAsStringAsync());
 
         Assert.Equal(id, (string?)(await ItemAsync(key))["lease"]);
         Assert.NotEqual(id, (string?)(await ItemAsync(key + "/2"))["lease"]);

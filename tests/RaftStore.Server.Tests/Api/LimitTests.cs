@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net.Sockets;
 using System.Text;
 using RaftStore.Server.Tests.Support;
@@ -33,7 +32,7 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     {
         using HttpResponseMessage response = await node.Client.PutAsync("/v1/kv/over", new ByteArrayContent(new byte[OneNode.MaxValueBytes + 1]));
 
-        Assert.Contains($"{OneNode.MaxValueBytes}", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, response), StringComparison.Ordinal);
+        Assert.Contains($"{OneNode.MaxValueBytes}", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, response));
         await node.PutAsync("over", "fits");
     }
 
@@ -171,7 +170,7 @@ public sealed class LimitTests(OneNode node) : IClassFixture<OneNode>
     }
 
     private async Task<long> RevisionAsync()
-        => long.Parse((await node.Client.GetAsync("/v1/status")).Headers.GetValues("RaftStore-Revision").Single(), CultureInfo.InvariantCulture);
+        => long.Parse((await node.Client.GetAsync("/v1/status")).Headers.GetValues("RaftStore-Revision").Single());
 
     private async Task<RawResponse> SendHugeAsync(string lengthHeader, bool chunked)
     {

@@ -144,7 +144,7 @@ public sealed class ListTests(OneNode node) : IClassFixture<OneNode>
         string text = await response.Content.ReadAsStringAsync();
 
         Assert.Equal("application/x-ndjson", response.Content.Headers.ContentType?.ToString());
-        Assert.EndsWith("\n", text, StringComparison.Ordinal);
+        Assert.EndsWith("\n", text);
         Assert.Equal(reverse ? keys.Reverse() : keys,
             text.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => (string?)JsonNode.Parse(line)!["value"]));
     }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using System.Text;
 using System.Text.Json.Nodes;
@@ -115,7 +114,7 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
         await WaitingAsync(target, 1);
         JsonNode leases = await OkAsync(node.Client.GetAsync("/v1/leases"));
         long lease = leases["leases"]!.AsArray().Where(one => (string?)one!["ttl"] == "9s")
-            .Max(one => long.Parse((string)one!["id"]!, CultureInfo.InvariantCulture));
+            .Max(one => long.Parse((string)one!["id"]!));
         await OkAsync(PutAsync($"{OneNode.Key()}?lease={lease}", "v"));
 
         await ProblemAssert.IsAsync(ProblemType.LockHeld, await PostAsync(target, """{"ttl":"9s","wait":"10ms","owner":"me"}"""));
@@ -199,7 +198,7 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("x")]
     public async Task SessionAck_NotBelowTheRequest_Is400SayingWhy(string acknowledged) =>
         Assert.Contains("must be a sequence number below", await ProblemAssert.IsAsync(ProblemType.InvalidRequest,
-            await PutAsync("x", "1", ("Idempotency-Key", "5.1"), ("RaftStore-Session-Ack", acknowledged))), StringComparison.Ordinal);
+            await PutAsync("x", "1", ("Idempotency-Key", "5.1"), ("RaftStore-Session-Ack", acknowledged))));
 
     [Theory]
     [InlineData("PUT", "/v1/kv/x", "RaftStore-Session-Ack", "1", "SESSION.SEQUENCE")]
@@ -209,15 +208,14 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("GET", "/v1/kv/x", "Idempotency-Key", "1", "only applies to writes")]
     [InlineData("POST", "/v1/cluster/transfer", "RaftStore-Fence", "job=1", "only applies to writes")]
     public async Task Header_MalformedOrMisplaced_Is400SayingWhy(string method, string target, string header, string value, string why) =>
-        Assert.Contains(why, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await node.SendAsync(new HttpMethod(method), target, (header, value))),
-            StringComparison.Ordinal);
+        Assert.Contains(why, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await node.SendAsync(new HttpMethod(method), target, (header, value))));
 
     [Theory]
     [InlineData("""{"ttl":"10ms"}""", "from 1s")]
     [InlineData("""{"wait":5}""", "'wait'")]
     [InlineData("""{"holder":"me"}""", "'holder'")]
     public async Task Lock_MalformedBody_Is400SayingWhy(string body, string why) =>
-        Assert.Contains(why, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await PostAsync("/v1/locks/x", body)), StringComparison.Ordinal);
+        Assert.Contains(why, await ProblemAssert.IsAsync(ProblemType.InvalidRequest, await PostAsync("/v1/locks/x", body)));
 
     private static async Task<JsonNode> OkAsync(Task<HttpResponseMessage> pending)
     {
@@ -231,7 +229,7 @@ public sealed class LockApiTests(OneNode node) : IClassFixture<OneNode>
     {
         const string Metric = "\nraftstore_http_requests_in_flight ";
         string metrics = await node.Client.GetStringAsync("/metrics");
-        return int.Parse(metrics.Split(Metric)[1].Split('\n')[0], CultureInfo.InvariantCulture);
+        return int.Parse(metrics.Split(Metric)[1].Split('\n')[0]);
     }
 
     private Task WaitingAsync(string target, int count) =>

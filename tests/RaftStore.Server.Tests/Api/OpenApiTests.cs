@@ -10,12 +10,12 @@ public sealed partial class OpenApiTests(OneNode node) : IClassFixture<OneNode>
     public async Task Document_EveryEndpointOfV1_HasASummaryParametersAndResponses()
     {
         JsonNode paths = (await DocumentAsync())["paths"]!;
-        MappedRoute[] routes = [.. MappedRoute.Of(node.Server).Where(route => route.Path.StartsWith("/v1/", StringComparison.Ordinal))];
+        MappedRoute[] routes = [.. MappedRoute.Of(node.Server).Where(route => route.Path.StartsWith("/v1/"))];
 
         Assert.Equal(routes.DistinctBy(route => route.Path).Count(), paths.AsObject().Count);
         Assert.All(routes.SelectMany(route => route.Methods, (route, method) => (route.Path, method)), endpoint =>
         {
-            string path = endpoint.Path.Replace("**", "", StringComparison.Ordinal);
+            string path = endpoint.Path.Replace("**", "");
             JsonNode operation = Assert.IsType<JsonObject>(paths[path]?[endpoint.method.ToLowerInvariant()]);
             Assert.NotEmpty((string?)operation["summary"] ?? "");
             Assert.Matches("^[a-z]+([A-Z][a-z]+)+$", (string?)operation["operationId"]);
@@ -53,7 +53,7 @@ public sealed partial class OpenApiTests(OneNode node) : IClassFixture<OneNode>
                 Uri target = new(node.BaseAddress, $"{Placeholder().Replace(path, "1")}?{parameter!["name"]}=%21");
                 using HttpResponseMessage response = await node.Client.GetAsync(target, HttpCompletionOption.ResponseHeadersRead);
                 string error = response.IsSuccessStatusCode ? "" : await response.Content.ReadAsStringAsync();
-                Assert.False(error.Contains("is not a parameter", StringComparison.Ordinal), $"{target}: {error}");
+                Assert.False(error.Contains("is not a parameter"), $"{target}: {error}");
             }
         }
     }

@@ -79,8 +79,7 @@ public sealed class ParameterTests(OneNode node) : IClassFixture<OneNode>
     [InlineData("GET", "/v1/status?at=1&at=1", "given once")]
     [InlineData("GET", "/v1/auth/users?If-Match=1", "'If-Match'")]
     public async Task Parameter_UnknownMalformedOrContradicting_Is400NamingIt(string method, string target, string named) =>
-        Assert.Contains(named, ProblemAssert.Is(ProblemType.InvalidParameter, await node.RawTargetAsync(method, target), isWrite: method != "GET"),
-            StringComparison.Ordinal);
+        Assert.Contains(named, ProblemAssert.Is(ProblemType.InvalidParameter, await node.RawTargetAsync(method, target), isWrite: method != "GET"));
 
     [Theory]
     [InlineData("POST", "/v1/kv/x", "GET, HEAD, PUT, DELETE")]

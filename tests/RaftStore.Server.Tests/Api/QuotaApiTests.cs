@@ -22,7 +22,7 @@ public sealed class QuotaApiTests
             await OkAsync(server, "PUT /v1/kv/a/1", new string('v', 5000));
         }
 
-        Assert.DoesNotContain("NOSPACE", await OkAsync(server, "POST /v3/maintenance/alarm", "{}"), StringComparison.Ordinal);
+        Assert.DoesNotContain("NOSPACE", await OkAsync(server, "POST /v3/maintenance/alarm", "{}"));
     }
 
     // Defect: history counted towards a nearly full store, so one long value made the whole cluster read-only.
@@ -65,7 +65,7 @@ public sealed class QuotaApiTests
         Assert.Equal("""{"usedBytes":10,"usedKeys":1,"maxBytes":12,"prefix":"a/"}""", await OkAsync(server, "PUT /v1/quotas?prefix=a/", """{"maxBytes":12}"""));
 
         using HttpResponseMessage refused = await SendAsync(server, "PUT /v1/kv/a/2");
-        Assert.Contains("'a/', which uses 10 of 12 bytes.", await ProblemAssert.IsAsync(ProblemType.PrefixQuotaReached, refused), StringComparison.Ordinal);
+        Assert.Contains("'a/', which uses 10 of 12 bytes.", await ProblemAssert.IsAsync(ProblemType.PrefixQuotaReached, refused));
         Assert.Equal(TimeSpan.FromSeconds(30), refused.Headers.RetryAfter?.Delta);
         foreach ((string request, string body) in new[] { ("POST /v3/kv/put", """{"key":"YS8y"}"""), ("POST /v3/lock/lock", """{"name":"YQ=="}""") })
         {
@@ -73,10 +73,10 @@ public sealed class QuotaApiTests
             JsonNode error = JsonNode.Parse(await response.Content.ReadAsStringAsync())!;
             Assert.Equal(TimeSpan.FromSeconds(30), response.Headers.RetryAfter?.Delta);
             Assert.Equal((int)Grpc.Core.StatusCode.ResourceExhausted, (int)error["code"]!);
-            Assert.Contains("10 of 12 bytes", (string)error["message"]!, StringComparison.Ordinal);
+            Assert.Contains("10 of 12 bytes", (string)error["message"]!);
         }
 
-        Assert.DoesNotContain("NOSPACE", await OkAsync(server, "POST /v3/maintenance/alarm", "{}"), StringComparison.Ordinal);
+        Assert.DoesNotContain("NOSPACE", await OkAsync(server, "POST /v3/maintenance/alarm", "{}"));
         Assert.True(await server.HasMetricAsync("raftstore_prefix_quota_used_bytes{prefix=\"a/\"} 10"));
         Assert.True(await server.HasMetricAsync("raftstore_prefix_quota_refusals_total{prefix=\"a/\"} 3"));
         await OkAsync(server, "DELETE /v1/quotas?prefix=a/");

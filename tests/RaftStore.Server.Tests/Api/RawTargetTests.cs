@@ -139,7 +139,7 @@ public sealed class RawTargetTests(OneNode node) : IClassFixture<OneNode>
     {
         Assert.Equal(200, (await node.RawTargetAsync("PUT", "/v1/kv?key64=" + text, "padded")).Status);
 
-        Assert.Equal("padded", (await node.RawTargetAsync("GET", "/v1/kv?key64=" + text.Replace("=", "", StringComparison.Ordinal).Split('%')[0])).Text);
+        Assert.Equal("padded", (await node.RawTargetAsync("GET", "/v1/kv?key64=" + text.Replace("=", "").Split('%')[0])).Text);
     }
 
     [Fact]

@@ -54,7 +54,7 @@ public sealed class ReadRecencyTests(OneNode node) : IClassFixture<OneNode>
             await TestServer.UntilAsync(async () =>
             {
                 response = await server.Client.GetAsync($"/v1/kv/x?consistency={consistency}&min_revision=1000000");
-                return response.IsSuccessStatusCode || (await response.Content.ReadAsStringAsync()).Contains("1000000", StringComparison.Ordinal);
+                return response.IsSuccessStatusCode || (await response.Content.ReadAsStringAsync()).Contains("1000000");
             }, "the error names the revision");
 
             await ProblemAssert.IsAsync(ProblemType.Timeout, response);
@@ -122,5 +122,5 @@ public sealed class ReadRecencyTests(OneNode node) : IClassFixture<OneNode>
     }
 
     private static long RevisionOf(HttpResponseMessage response)
-        => long.Parse(response.Headers.GetValues("RaftStore-Revision").Single(), CultureInfo.InvariantCulture);
+        => long.Parse(response.Headers.GetValues("RaftStore-Revision").Single());
 }

@@ -78,8 +78,7 @@ public sealed class SettingsApiTests : IAsyncLifetime
     public async Task ValueLimit_ChangedForTheCluster_TakesEffect()
     {
         await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, await PutAsync("v", (3 << 19) + 1));
-        Assert.Contains("valueBytesMax", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, await PutAsync("v", (3 << 19) + 1, chunked: true)),
-            StringComparison.Ordinal);
+        Assert.Contains("valueBytesMax", await ProblemAssert.IsAsync(ProblemType.ValueTooLarge, await PutAsync("v", (3 << 19) + 1, chunked: true)));
         await PatchAsync("""{"valueBytesMax":2097152}""");
         Assert.Equal(HttpStatusCode.OK, (await PutAsync("v", 2 << 20)).StatusCode);
         Assert.Equal(HttpStatusCode.OK, (await PutAsync("v", 2 << 20, chunked: true)).StatusCode);

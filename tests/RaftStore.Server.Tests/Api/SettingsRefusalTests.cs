@@ -26,7 +26,7 @@ public sealed class SettingsRefusalTests(OneNode node) : IClassFixture<OneNode>
         await node.Server.HasQuotaAsync();
         string before = await node.Client.GetStringAsync(Path);
 
-        Assert.Contains(detail, await ProblemAssert.IsAsync(ProblemType.InvalidSetting, await PatchAsync(body)), StringComparison.Ordinal);
+        Assert.Contains(detail, await ProblemAssert.IsAsync(ProblemType.InvalidSetting, await PatchAsync(body)));
         Assert.Equal(before, await node.Client.GetStringAsync(Path));
     }
 

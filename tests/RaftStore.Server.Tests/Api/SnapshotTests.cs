@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
@@ -39,7 +38,7 @@ public sealed class SnapshotTests(OneNode node) : IDisposable, IClassFixture<One
         await writing;
 
         Assert.Equal(HttpStatusCode.OK, response.StatusCode);
-        long revision = long.Parse(response.Headers.GetValues("RaftStore-Revision").Single(), CultureInfo.InvariantCulture);
+        long revision = long.Parse(response.Headers.GetValues("RaftStore-Revision").Single());
         await File.WriteAllBytesAsync(_path, bytes);
         PosixFileSystem files = new();
         BackupFile snapshot = BackupFile.Check(files, _path);
@@ -62,7 +61,7 @@ public sealed class SnapshotTests(OneNode node) : IDisposable, IClassFixture<One
         RawResponse response = await node.RawTargetAsync(method, target);
 
         Assert.Equal(200, response.Status);
-        Assert.True(long.Parse(response.Headers["RaftStore-Revision"], CultureInfo.InvariantCulture) >= revision);
+        Assert.True(long.Parse(response.Headers["RaftStore-Revision"]) >= revision);
         Assert.Equal(method == "HEAD", response.Body.Length == 0);
     }
 
@@ -102,7 +101,7 @@ public sealed class SnapshotTests(OneNode node) : IDisposable, IClassFixture<One
         await client.GetStream().WriteAsync("GET /v1/snapshot HTTP/1.1\r\nHost: localhost\r\n\r\n"u8.ToArray());
         byte[] head = new byte[64];
         await client.GetStream().ReadExactlyAsync(head);
-        Assert.StartsWith("HTTP/1.1 200", Encoding.ASCII.GetString(head), StringComparison.Ordinal);
+        Assert.StartsWith("HTTP/1.1 200", Encoding.ASCII.GetString(head));
         return client;
     }
 }

@@ -32,12 +32,12 @@ public sealed class ThreeNodesTests
         await KeepsToStaleReadsAsync(first);
 
         // Defect: it reported progress for ever, so its client never moved to a node that gets changes.
-        Assert.StartsWith("event: progress", await watch.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(1)), StringComparison.Ordinal);
+        Assert.StartsWith("event: progress", await watch.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(1)));
     }
 
     private static async Task SaysThatItIsFormingAsync(TestServer server)
     {
-        await TestServer.UntilAsync(async () => ((string?)(await JsonAsync(server, "/v1/status"))["detail"])!.Contains("n2", StringComparison.Ordinal),
+        await TestServer.UntilAsync(async () => ((string?)(await JsonAsync(server, "/v1/status"))["detail"])!.Contains("n2"),
             "the status names who is missing");
         JsonObject status = await JsonAsync(server, "/v1/status");
         Assert.Equal(("n1", "forming"), ((string?)status["name"], (string?)status["phase"]));
@@ -50,10 +50,10 @@ public sealed class ThreeNodesTests
         using HttpResponseMessage ready = await server.Client.GetAsync("/readyz?verbose");
         Assert.Equal(503, (int)ready.StatusCode);
         Assert.StartsWith(
-            "[+]running ok\n[+]data_corruption ok\n[-]serializable_read failed: ", await ready.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+            "[+]running ok\n[+]data_corruption ok\n[-]serializable_read failed: ", await ready.Content.ReadAsStringAsync());
         await ProblemAssert.IsAsync(ProblemType.NotReady, await server.Client.GetAsync("/readyz"));
         Assert.Equal("ok\n", await server.Client.GetStringAsync("/livez"));
-        Assert.Contains("raftstore_formed 0\n", await server.Client.GetStringAsync("/metrics"), StringComparison.Ordinal);
+        Assert.Contains("raftstore_formed 0\n", await server.Client.GetStringAsync("/metrics"));
     }
 
     // A slow machine may send any renewal through the log, and may leave any query without a response. So each must succeed only once.
@@ -100,7 +100,7 @@ public sealed class ThreeNodesTests
         JsonObject[] clusters = await Task.WhenAll(all.Select(server => JsonAsync(server, "/v1/cluster")));
         Assert.All(clusters, cluster => Assert.Equal((string?)clusters[0]["leader"], (string?)cluster["leader"]));
         Assert.Equal(["n1", "n2", "n3"], clusters[0]["members"]!.AsArray().Select(member => (string?)member!["name"]));
-        Assert.All(clusters[0]["members"]!.AsArray(), member => Assert.StartsWith("http://127.0.0.1:", (string?)member!["client"], StringComparison.Ordinal));
+        Assert.All(clusters[0]["members"]!.AsArray(), member => Assert.StartsWith("http://127.0.0.1:", (string?)member!["client"]));
     }
 
     private static async Task TransactsFromEveryNodeAsync(TestServer[] all)

@@ -109,7 +109,7 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
             """;
 
         JsonObject explained = await TransactAsync(body, "?explain=true");
-        JsonObject missing = await TransactAsync(body.Replace($"\"{key}\"", $"\"{key}/missing\"", StringComparison.Ordinal), "?explain");
+        JsonObject missing = await TransactAsync(body.Replace($"\"{key}\"", $"\"{key}/missing\""), "?explain");
 
         Assert.False((bool)explained["succeeded"]!);
         Assert.Equal((1, "here"), ((int)explained["explain"]!["compare"]!, (string?)explained["explain"]!["saw"]!["value"]));
@@ -245,6 +245,6 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
     private async Task IsRefusedAsync(ProblemType type, string why, string body, string query = "")
     {
         using HttpResponseMessage response = await PostAsync(body, query);
-        Assert.Contains(why, await ProblemAssert.IsAsync(type, response), StringComparison.Ordinal);
+        Assert.Contains(why, await ProblemAssert.IsAsync(type, response));
     }
 }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
@@ -202,7 +201,7 @@ public sealed class WatchCompactionTests
         }
 
         long compacted = Writes;
-        string body = string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{compacted}}}""");
+        string body = $$"""{"revision":{{compacted}}}""";
         using HttpResponseMessage compact = await server.Client.PostAsync("/v1/compact", new StringContent(body, Encoding.UTF8, "application/json"));
         Assert.True(compact.IsSuccessStatusCode, await compact.Content.ReadAsStringAsync());
         using HttpResponseMessage refused = await server.Client.GetAsync("/v1/watch?key=k&from_revision=2", HttpCompletionOption.ResponseHeadersRead);

@@ -60,7 +60,7 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     {
         RaftStoreServer node = await StartAsync(("backup-archive-interval", "1h"));
         await ArchivedAsync(node, 1);
-        await Eventually.HoldsAsync("the settings are archived", () => Task.FromResult(Catalog().Changes.Count > 0));
+        await Eventually.HoldsAsync("the settings are archived", () => Catalog().Changes.Count > 0);
 
         long last = await PutAndCompactAsync(node);
         await node.StopAsync();
@@ -77,10 +77,10 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         string changes = Path.Combine(Target, Catalog().Cluster.ToString(), "changes");
 
         // A file in place of the folder makes every write fail, even for root.
-        await Eventually.HoldsAsync("the folder is replaced", () => Task.FromResult(TryBlock(changes)));
+        await Eventually.HoldsAsync("the folder is replaced", () => TryBlock(changes));
         await PutAsync(node);
-        await StatusAsync(node, "the failure is reported", status => status.LastError?.Contains(Target, StringComparison.Ordinal) == true);
-        Assert.Contains("\nraftstore_backup_failing 1\n", await _client.GetStringAsync(new Uri(node.ClientUrls[0], "/metrics")), StringComparison.Ordinal);
+        await StatusAsync(node, "the failure is reported", status => status.LastError?.Contains(Target) == true);
+        Assert.Contains("\nraftstore_backup_failing 1\n", await _client.GetStringAsync(new Uri(node.ClientUrls[0], "/metrics")));
         Assert.True((await _client.GetFromJsonAsync(new Uri(node.ClientUrls[0], "/v1/status"), ApiJson.Default.NodeStatus))!.BackupsFailing);
         long last = await PutAndCompactAsync(node);
         await ArchivedAsync(node, last);
@@ -144,13 +144,13 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         }
 
         await Eventually.HoldsAsync("the loss is repaired", () =>
-            Task.FromResult(Catalog().Manifest is { } manifest && (kind == "manifest" || manifest.Repaired.Contains(file))));
+            Catalog().Manifest is { } manifest && (kind == "manifest" || manifest.Repaired.Contains(file)));
         await StatusAsync(node, "backups work again", status => status.LastError is null && status.ArchivedRevision == revisions[^1]);
         Assert.Equal(revisions[^1] - 1, RestoredKeys());
         Assert.Equal(kind == "snap" ? revisions[^1] : 1, Assert.Single(Catalog().Ranges()).FirstRevision);
 
         await File.WriteAllBytesAsync(path, original);
-        await Eventually.HoldsAsync("the file is taken back", () => Task.FromResult(Catalog().Manifest is { Repaired: [] } manifest && manifest.Keeps(file)));
+        await Eventually.HoldsAsync("the file is taken back", () => Catalog().Manifest is { Repaired: [] } manifest && manifest.Keeps(file));
     }
 
     // Defect: the node still reported the changes that it had written to the other target.
@@ -172,8 +172,8 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         }
 
         // The new file exists before the manifest names it. Until then, a restore rightly doubts that it has the newest users.
-        await Eventually.HoldsAsync("the changes are archived again", () => Task.FromResult(
-            Catalog() is { Manifest.Last: { } newest } now && now.Changes.Contains(newest) && now.Ranges()[^1].LastRevision == last));
+        await Eventually.HoldsAsync("the changes are archived again", () => 
+            Catalog() is { Manifest.Last: { } newest } now && now.Changes.Contains(newest) && now.Ranges()[^1].LastRevision == last);
         Assert.Equal(last - 1, RestoredKeys());
     }
 
@@ -197,7 +197,7 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
 
         // At this rate the new backup takes two minutes.
         node = await StartAsync([.. KeyFlag(after), ("backup-rate", "64KiB")]);
-        await StatusAsync(node, "the other key is reported", status => status.LastError?.Contains("--backup-key-file", StringComparison.Ordinal) == true);
+        await StatusAsync(node, "the other key is reported", status => status.LastError?.Contains("--backup-key-file") == true);
         long last = await PutAsync(node);
         await node.StopAsync();
         Assert.Equal(last - 2, RestoredKeys(before));
@@ -215,7 +215,7 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     {
         RaftStoreServer node = await StartAsync(("backup-archive-interval", "1h"));
         await ArchivedAsync(node, 1);
-        await Eventually.HoldsAsync("the settings are archived", () => Task.FromResult(Catalog().Changes.Count > 0));
+        await Eventually.HoldsAsync("the settings are archived", () => Catalog().Changes.Count > 0);
 
         using StringContent change = new("""{"readOnly":1}""", null, "application/json");
         using HttpResponseMessage response = await _client.PatchAsync(new Uri(node.ClientUrls[0], "/v1/cluster/settings"), change);
@@ -242,7 +242,7 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     [InlineData("backup-s3-endpoint", "localhost:9000", "is not a URL")]
     [InlineData("backup-key-file", "/nowhere/key", "the key file cannot be read")]
     public async Task Start_InvalidFlag_IsRefused(string flag, string value, string error)
-        => Assert.Contains(error, (await Assert.ThrowsAsync<SettingsException>(() => StartAsync((flag, value)))).Message, StringComparison.Ordinal);
+        => Assert.Contains(error, (await Assert.ThrowsAsync<SettingsException>(() => StartAsync((flag, value)))).Message);
 
     [Fact]
     public async Task Start_KeyFileWithALineThatIsNoKey_IsRefused()
@@ -252,7 +252,7 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
 
         SettingsException failure = await Assert.ThrowsAsync<SettingsException>(() => StartAsync(("backup-key-file", key)));
 
-        Assert.Contains("not a # comment must be one", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("not a # comment must be one", failure.Message);
     }
 
     private static bool TryBlock(string folder)

@@ -36,7 +36,7 @@ public sealed class DnsServerResolverTests
 
         SocketException refusal = Assert.Throws<SocketException>(() => new DnsServerResolver(server.EndPoint).Resolve("other.example"));
 
-        Assert.StartsWith($"{server.EndPoint} has no address for other.example", refusal.Message, StringComparison.Ordinal);
+        Assert.StartsWith($"{server.EndPoint} has no address for other.example", refusal.Message);
     }
 
     [Fact]
@@ -44,8 +44,7 @@ public sealed class DnsServerResolverTests
     {
         DnsServerResolver resolver = new(new IPEndPoint(IPAddress.Loopback, 9));
 
-        Assert.StartsWith("the DNS server 127.0.0.1:9 does not respond", Assert.Throws<SocketException>(() => resolver.Resolve("db.example")).Message,
-            StringComparison.Ordinal);
+        Assert.StartsWith("the DNS server 127.0.0.1:9 does not respond", Assert.Throws<SocketException>(() => resolver.Resolve("db.example")).Message);
     }
 
     [Fact]

@@ -29,7 +29,7 @@ public sealed class JoinClientTests
             await connection.ReceiveAsync(new byte[4096]);
         }
 
-        Eventually.True(() => exchange.Detail.Contains("use the member's client URL", StringComparison.Ordinal), "the advice names the client URL");
+        Eventually.True(() => exchange.Detail.Contains("use the member's client URL"), "the advice names the client URL");
         exchange.Dispose();
         await running;
     }

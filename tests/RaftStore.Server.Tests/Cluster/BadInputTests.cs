@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
@@ -81,7 +80,7 @@ public sealed class BadInputTests(SharedCluster shared) : IClassFixture<SharedCl
         foreach (TestNode node in cluster.Nodes)
         {
             (string statusLine, long sent) = await UploadAsync(node.ClientPort, body);
-            Assert.StartsWith("HTTP/1.1 413 ", statusLine, StringComparison.Ordinal);
+            Assert.StartsWith("HTTP/1.1 413 ", statusLine);
             Assert.True(sent < body.Length, "the node read all of it before it refused");
         }
 
@@ -120,8 +119,8 @@ public sealed class BadInputTests(SharedCluster shared) : IClassFixture<SharedCl
     {
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         await socket.ConnectAsync(IPAddress.Loopback, port);
-        string head = string.Create(CultureInfo.InvariantCulture,
-            $"PUT /v1/kv/big HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nContent-Length: {body.Length}\r\n\r\n");
+        string head =
+            $"PUT /v1/kv/big HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nContent-Length: {body.Length}\r\n\r\n";
         await socket.SendAsync(Encoding.ASCII.GetBytes(head));
         byte[] response = new byte[4096];
         Task<int> receiving = socket.ReceiveAsync(response);

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Cluster.Tests;
@@ -37,7 +36,7 @@ public sealed class CrashPointTests
         {
             // With its diagnostics on, the runtime creates and deletes files of its own.
             node.Start(["env", "DOTNET_EnableDiagnostics=0", "strace", "-D", "-f", "-q", "-o", "/dev/null", "-e", $"trace={call}", "-e",
-                string.Create(CultureInfo.InvariantCulture, $"inject={call}:signal=SIGKILL:when={count}")]);
+                $"inject={call}:signal=SIGKILL:when={count}"]);
             await LiveAsync(cluster, history, $"{call}{count}");
             killed += await EndAsync(node) ? 1 : 0;
         }
@@ -62,13 +61,13 @@ public sealed class CrashPointTests
         long revision = await TestCluster.StatusNumberAsync(node, "revision");
         if (revision > 1)
         {
-            await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/compact", string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{revision}}}"""));
+            await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/compact", $$"""{"revision":{{revision}}}""");
         }
 
         for (int round = 0; round < Rounds && !node.Process.HasExited; round++)
         {
             await Task.WhenAll(
-                Enumerable.Range(0, Keys).Select(key => WriteAsync(node, history, key, string.Create(CultureInfo.InvariantCulture, $"{life}.{round}.{key}"))));
+                Enumerable.Range(0, Keys).Select(key => WriteAsync(node, history, key, $"{life}.{round}.{key}")));
         }
     }
 
@@ -112,5 +111,5 @@ public sealed class CrashPointTests
         }
     }
 
-    private static string Name(int key) => string.Create(CultureInfo.InvariantCulture, $"crash/{key}");
+    private static string Name(int key) => $"crash/{key}";
 }

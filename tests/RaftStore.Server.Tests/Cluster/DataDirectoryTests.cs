@@ -20,8 +20,8 @@ public sealed class DataDirectoryTests
 
         Assert.Equal(3, await wiped.Server.ExitCodeAsync());
         string lastLine = LastLine(wiped.Server.Output);
-        Assert.Contains(wiped.Name, lastLine, StringComparison.Ordinal);
-        Assert.Contains("kvctl member replace", lastLine, StringComparison.Ordinal);
+        Assert.Contains(wiped.Name, lastLine);
+        Assert.Contains("kvctl member replace", lastLine);
         Assert.Equal("v", (await cluster.GetAsync(other, "k")).Value);
         await cluster.PutAsync(other, "k", "v2");
     }
@@ -43,8 +43,8 @@ public sealed class DataDirectoryTests
 
         Assert.Equal(3, await restored.Server.ExitCodeAsync());
         string lastLine = LastLine(restored.Server.Output);
-        Assert.Contains(restored.DataPath, lastLine, StringComparison.Ordinal);
-        Assert.Contains($"kvctl member replace {restored.Name}", lastLine, StringComparison.Ordinal);
+        Assert.Contains(restored.DataPath, lastLine);
+        Assert.Contains($"kvctl member replace {restored.Name}", lastLine);
         await cluster.PutAsync(other, "k", "v2");
 
         // Defect: without that leader, the next start succeeded, and the node voted.
@@ -55,7 +55,7 @@ public sealed class DataDirectoryTests
 
         restored.Start();
         Assert.Equal(3, await restored.Server.ExitCodeAsync());
-        Assert.Contains($"kvctl member replace {restored.Name}", LastLine(restored.Server.Output), StringComparison.Ordinal);
+        Assert.Contains($"kvctl member replace {restored.Name}", LastLine(restored.Server.Output));
     }
 
     [Fact]
@@ -68,7 +68,7 @@ public sealed class DataDirectoryTests
         using var other = Launchers.Any.Start(["--name", "other", "--data", node.DataPath, "--listen", node.ClientAddress, "--peer-listen", node.PeerAddress]);
 
         Assert.Equal(3, await other.ExitCodeAsync());
-        Assert.Contains(node.DataPath, LastLine(other.Output), StringComparison.Ordinal);
+        Assert.Contains(node.DataPath, LastLine(other.Output));
     }
 
     [Fact]
@@ -81,7 +81,7 @@ public sealed class DataDirectoryTests
             ["--name", node.Name, "--data", node.DataPath, "--listen", $"http://127.0.0.1:{Ports.Next()}", "--peer-listen", $"127.0.0.1:{Ports.Next()}"]);
 
         Assert.Equal(3, await second.ExitCodeAsync());
-        Assert.Contains(node.DataPath, LastLine(second.Output), StringComparison.Ordinal);
+        Assert.Contains(node.DataPath, LastLine(second.Output));
         await cluster.PutAsync(node, "k", "v");
     }
 
@@ -117,7 +117,7 @@ public sealed class DataDirectoryTests
 
         Assert.Equal(3, await node.Server.ExitCodeAsync());
         string lastLine = LastLine(node.Server.Output);
-        Assert.Contains(file, lastLine, StringComparison.Ordinal);
+        Assert.Contains(file, lastLine);
         Assert.Matches(@"offset \d+", lastLine);
     }
 

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Nodes that find each other through DNS, and members that come back at new addresses. The test runs its own name server; the nodes use
@@ -20,7 +18,7 @@ public sealed class DiscoveryTests
         dns.Show(Name, nodes[0].Host, nodes[1].Host);
         nodes[0].Start();
         nodes[1].Start();
-        await cluster.HoldsAsync("it says that it found two", () => Task.FromResult(nodes[0].Output.Contains("found 2 of 3", StringComparison.Ordinal)));
+        await cluster.HoldsAsync("it says that it found two", () => Task.FromResult(nodes[0].Output.Contains("found 2 of 3")));
         Assert.False(await nodes[0].Http.IsReadyAsync());
 
         dns.Show(Name, [.. nodes.Take(3).Select(node => node.Host)]);
@@ -114,7 +112,7 @@ public sealed class DiscoveryTests
 
         foreach (DiscoveringNode node in nodes)
         {
-            await cluster.HoldsAsync("it says so", () => Task.FromResult(node.Output.Contains("two nodes call themselves n1", StringComparison.Ordinal)));
+            await cluster.HoldsAsync("it says so", () => Task.FromResult(node.Output.Contains("two nodes call themselves n1")));
         }
 
         Assert.False(await nodes[0].Http.IsReadyAsync());
@@ -172,15 +170,15 @@ public sealed class DiscoveryTests
         public DiscoveringNode(TestCluster cluster, string name, int host, int peerPort, DnsResponder dns, int expect, string? directory = null)
         {
             Name = name;
-            Host = string.Create(CultureInfo.InvariantCulture, $"127.0.0.{host}");
-            PeerAddress = string.Create(CultureInfo.InvariantCulture, $"{Host}:{peerPort}");
-            string client = string.Create(CultureInfo.InvariantCulture, $"http://{Host}:{Ports.Next()}");
+            Host = $"127.0.0.{host}";
+            PeerAddress = $"{Host}:{peerPort}";
+            string client = $"http://{Host}:{Ports.Next()}";
             Http = new NodeClient(client);
             _arguments =
             [
                 "--name", name, "--data", Path.Combine(cluster.Directory, directory ?? name), "--listen", client, "--peer-listen", PeerAddress,
-                "--discover", string.Create(CultureInfo.InvariantCulture, $"dns://{DiscoveryTests.Name}:{peerPort}?server={dns.EndPoint}"),
-                    "--bootstrap-expect", expect.ToString(CultureInfo.InvariantCulture),
+                "--discover", $"dns://{DiscoveryTests.Name}:{peerPort}?server={dns.EndPoint}",
+                    "--bootstrap-expect", expect.ToString(),
             ];
         }
 

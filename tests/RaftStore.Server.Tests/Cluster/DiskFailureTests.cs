@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net.Sockets;
 
 namespace RaftStore.Cluster.Tests;
@@ -24,7 +23,7 @@ public sealed class DiskFailureTests
         var acknowledged = new List<(string Key, string Value)>();
         while (!node.Process.HasExited && acknowledged.Count < 10_000)
         {
-            string value = acknowledged.Count.ToString(CultureInfo.InvariantCulture);
+            string value = acknowledged.Count.ToString();
             if ((await node.Http.PutAsync($"k{value}", value)).Outcome == Outcome.Done)
             {
                 acknowledged.Add(($"k{value}", value));
@@ -32,10 +31,10 @@ public sealed class DiskFailureTests
         }
 
         Assert.Equal(4, await node.Process.ExitCodeAsync());
-        Assert.Contains("EIO", await File.ReadAllTextAsync(trace), StringComparison.Ordinal);
+        Assert.Contains("EIO", await File.ReadAllTextAsync(trace));
         string lastLine = node.Process.Output.TrimEnd().Split('\n')[^1];
-        Assert.Contains("fdatasync", lastLine, StringComparison.Ordinal);
-        Assert.Contains(node.DataPath, lastLine, StringComparison.Ordinal);
+        Assert.Contains("fdatasync", lastLine);
+        Assert.Contains(node.DataPath, lastLine);
 
         node.Start();
         await cluster.AllReadyAsync();
@@ -85,7 +84,7 @@ public sealed class DiskFailureTests
         var acknowledged = new List<string>();
         for (int i = 0; i < 10_000 && !failing.Process.HasExited; i++)
         {
-            string value = i.ToString(CultureInfo.InvariantCulture);
+            string value = i.ToString();
             if ((await cluster.Nodes[1 + (i % 2)].Http.PutAsync($"k{value}", value)).Outcome == Outcome.Done)
             {
                 acknowledged.Add(value);
@@ -117,7 +116,7 @@ public sealed class DiskFailureTests
         // The output ends with strace, which finishes its last delay first.
         node.Process.Signal(Signals.Terminate);
         Assert.Equal(4, await node.Process.ExitCodeAsync(TimeSpan.FromMinutes(3)));
-        Assert.Contains("the disk hangs", node.Process.Output, StringComparison.Ordinal);
+        Assert.Contains("the disk hangs", node.Process.Output);
 
         node.Start();
         await cluster.AllReadyAsync();

@@ -32,9 +32,9 @@ public sealed class DoctorTests : IDisposable
         Assert.Equal(6, await PrintsAsync("no quorum: 1 of 3 voters respond", "n3 does not respond", "kvctl member replace n3 --peer ", "The store uses"));
         Dictionary<string, string> alone = await BundleAsync("alone");
 
-        Assert.Contains("raftstore_store_keys", alone["raftstore-debug/members/1-n1/metrics.txt"], StringComparison.Ordinal);
-        Assert.Contains("quotaBytes", alone["raftstore-debug/members/1-n1/settings.json"], StringComparison.Ordinal);
-        Assert.Contains("leader-elected", alone["raftstore-debug/members/1-n1/events.json"], StringComparison.Ordinal);
+        Assert.Contains("raftstore_store_keys", alone["raftstore-debug/members/1-n1/metrics.txt"]);
+        Assert.Contains("quotaBytes", alone["raftstore-debug/members/1-n1/settings.json"]);
+        Assert.Contains("leader-elected", alone["raftstore-debug/members/1-n1/events.json"]);
         byte[] bytes = Encoding.UTF8.GetBytes(Planted);
         Assert.All([Planted, Convert.ToBase64String(bytes), Convert.ToHexString(bytes), token],
             secret => Assert.All(healthy.Concat(alone), file => Assert.DoesNotContain(secret, file.Key + file.Value, StringComparison.OrdinalIgnoreCase)));

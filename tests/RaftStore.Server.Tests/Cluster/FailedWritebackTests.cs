@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>A real kernel after a failed write: it marks the pages as clean, and returns them until it drops them.</summary>
@@ -34,12 +32,12 @@ public sealed class FailedWritebackTests
             () => Task.FromResult(Directory.GetFiles(Path.Combine(node.DataPath, "wal"), "*.wal").Length >= 2));
 
         disk.UseUp();
-        for (int i = 0; i < 100 && await PutAsync(string.Create(CultureInfo.InvariantCulture, $"full{i}")); i++)
+        for (int i = 0; i < 100 && await PutAsync($"full{i}"); i++)
         {
         }
 
         Assert.Equal(4, await node.Process.ExitCodeAsync());
-        Assert.Contains("fdatasync", node.Process.Output.TrimEnd().Split('\n')[^1], StringComparison.Ordinal);
+        Assert.Contains("fdatasync", node.Process.Output.TrimEnd().Split('\n')[^1]);
 
         disk.FreeSpace();
         if (dropsCache)

@@ -102,7 +102,7 @@ public sealed class GoldenDataTests : IDisposable
         await AssertRefusedUntouchedAsync(data);
 
         DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() => BackupFile.Check(new PosixFileSystem(), snapshot));
-        Assert.Contains(Advice, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(Advice, refusal.Message);
     }
 
     // The log does not say that its first command is committed, so the replay does not reach it.
@@ -136,10 +136,10 @@ public sealed class GoldenDataTests : IDisposable
         Node.Start();
 
         Assert.Equal(3, await Node.Server.ExitCodeAsync());
-        Assert.Contains($"replaying the log up to entry {index} gives the state hash", Node.Server.Output, StringComparison.Ordinal);
+        Assert.Contains($"replaying the log up to entry {index} gives the state hash", Node.Server.Output);
         using IRunningProgram recover = Launchers.Any.Start(["recover", "--data", Node.DataPath, "--dry-run"]);
         Assert.Equal(0, await recover.ExitCodeAsync());
-        Assert.Contains("This state is not the one that the node had", recover.Output, StringComparison.Ordinal);
+        Assert.Contains("This state is not the one that the node had", recover.Output);
     }
 
     private static JsonNode Read(string golden, string file) => JsonNode.Parse(File.ReadAllBytes(Path.Combine(golden, file)))!;
@@ -211,7 +211,7 @@ public sealed class GoldenDataTests : IDisposable
         using IRunningProgram process = Start(data);
 
         Assert.Equal(3, await process.ExitCodeAsync());
-        Assert.Contains(Advice, process.Output, StringComparison.Ordinal);
+        Assert.Contains(Advice, process.Output);
         Assert.Equal(before, HashFiles(data));
     }
 

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Testing.Network;
 
 namespace RaftStore.Cluster.Tests;
@@ -36,7 +35,7 @@ public sealed class LaggingFollowerTests
         follower.Pause();
         for (int i = 0; i < 90; i++)
         {
-            await cluster.PutAsync(leader, $"k{i % 10}", string.Create(CultureInfo.InvariantCulture, $"{i}{filling}"));
+            await cluster.PutAsync(leader, $"k{i % 10}", $"{i}{filling}");
         }
 
         follower.Resume();
@@ -44,11 +43,11 @@ public sealed class LaggingFollowerTests
         int more = 0;
         await cluster.HoldsAsync($"{follower.Name} has nearly caught up with the writes", async () =>
         {
-            await cluster.PutAsync(leader, "more", string.Create(CultureInfo.InvariantCulture, $"{more++}{filling}"));
+            await cluster.PutAsync(leader, "more", $"{more++}{filling}");
             return await TestCluster.StatusNumberAsync(follower, "appliedIndex") >= await TestCluster.StatusNumberAsync(leader, "appliedIndex") - 2;
         });
         Assert.Equal(0, await TestCluster.StatusNumberAsync(follower, "snapshotIndex"));
-        Assert.StartsWith("89x", (await follower.Http.GetAsync("k9", "stale")).Value, StringComparison.Ordinal);
+        Assert.StartsWith("89x", (await follower.Http.GetAsync("k9", "stale")).Value);
     }
 
     [Fact]
@@ -106,7 +105,7 @@ public sealed class LaggingFollowerTests
             {
                 for (int i = 0; i < 8; i++, written++)
                 {
-                    await cluster.PutAsync(others[0], $"k{written % 40}", string.Create(CultureInfo.InvariantCulture, $"{written}{filling}"));
+                    await cluster.PutAsync(others[0], $"k{written % 40}", $"{written}{filling}");
                 }
 
                 return await TestCluster.StatusNumberAsync(node, "snapshotIndex") > 0;

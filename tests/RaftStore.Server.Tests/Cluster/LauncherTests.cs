@@ -20,9 +20,9 @@ public sealed class LauncherTests
 
         using IRunningProgram misspelt = launcher.Start(["--nonsense"]);
         Assert.Equal(2, await misspelt.ExitCodeAsync());
-        Assert.Contains("--nonsense", misspelt.Output, StringComparison.Ordinal);
+        Assert.Contains("--nonsense", misspelt.Output);
 
         Assert.Equal(0, await node.StopAsync());
-        Assert.Contains(node.DataPath, node.Server.Output, StringComparison.Ordinal);
+        Assert.Contains(node.DataPath, node.Server.Output);
     }
 }

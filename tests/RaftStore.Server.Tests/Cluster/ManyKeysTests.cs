@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
@@ -23,7 +22,7 @@ public sealed class ManyKeysTests
     [Fact]
     public async Task RangeDeletes_OfAllKeys_DoNotDeposeTheLeader()
     {
-        int groups = int.Parse(Environment.GetEnvironmentVariable("MANY_KEYS") ?? "100000", CultureInfo.InvariantCulture) / KeysOfGroup;
+        int groups = int.Parse(Environment.GetEnvironmentVariable("MANY_KEYS") ?? "100000") / KeysOfGroup;
         using TestCluster cluster = await TestCluster.StartAsync(3, "--election-timeout-min", "2s", "--election-timeout-max", "3s",
             "--request-timeout", "2m");
         foreach (TestNode node in cluster.Nodes)
@@ -59,14 +58,14 @@ public sealed class ManyKeysTests
         }
     }
 
-    private static string PrefixOf(int group) => string.Create(CultureInfo.InvariantCulture, $"group{group:D4}-");
+    private static string PrefixOf(int group) => $"group{group:D4}-";
 
     private static KvStore Fill(int groups)
     {
         KvStore store = new();
         for (int i = 0; i < groups * KeysOfGroup; i++)
         {
-            string key = string.Create(CultureInfo.InvariantCulture, $"{PrefixOf(i / KeysOfGroup)}{i % KeysOfGroup:D4}");
+            string key = $"{PrefixOf(i / KeysOfGroup)}{i % KeysOfGroup:D4}";
             store.Apply(i + 1, clusterTimeMs: 0, PutCommand.Encode(Encoding.ASCII.GetBytes(key), "v"u8));
         }
 

@@ -90,7 +90,7 @@ public sealed class MembershipTests
         (int status, string body) = await asked.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members/n9/promote", null);
 
         Assert.Equal(409, status);
-        Assert.Contains("does not respond", body, StringComparison.Ordinal);
+        Assert.Contains("does not respond", body);
         Assert.Equal("learner", await cluster.RoleOfAsync("n9"));
         await cluster.PutAsync(asked, "k", "v");
         Assert.Equal(200, (await asked.Http.SendJsonAsync(HttpMethod.Delete, "/v1/cluster/members/n9", null)).Status);
@@ -106,12 +106,12 @@ public sealed class MembershipTests
 
         (int status, string body) = await asked.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members", $$"""{"name":"n4","peer":"127.0.0.1:{{silent}}"}""");
         Assert.Equal(409, status);
-        Assert.Contains("urn:raftstore:error:member-unreachable", body, StringComparison.Ordinal);
-        Assert.Contains($"127.0.0.1:{silent}", body, StringComparison.Ordinal);
+        Assert.Contains("urn:raftstore:error:member-unreachable", body);
+        Assert.Contains($"127.0.0.1:{silent}", body);
 
         (status, body) = await asked.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members", $$"""{"name":"n4","peer":"{{foreign.Nodes[0].PeerAddress}}"}""");
         Assert.Equal(409, status);
-        Assert.Contains("of cluster ", body, StringComparison.Ordinal);
+        Assert.Contains("of cluster ", body);
 
         // A member's address may be changed while it is down, but not to the address of another node.
         TestNode down = (await cluster.FollowersAsync())[0];
@@ -147,7 +147,7 @@ public sealed class MembershipTests
         (int status, string body) = await cluster.Nodes[0].Http.SendJsonAsync(HttpMethod.Delete, $"/v1/cluster/members/{cluster.Nodes[1].Name}", null);
 
         Assert.Equal(409, status);
-        Assert.Contains("force=true", body, StringComparison.Ordinal);
+        Assert.Contains("force=true", body);
         await cluster.PutAsync(cluster.Nodes[1], "k", "v");
     }
 
@@ -164,7 +164,7 @@ public sealed class MembershipTests
         away.Start();
 
         Assert.Equal(0, await away.Server.ExitCodeAsync());
-        Assert.Contains("removed from its cluster", away.Output, StringComparison.Ordinal);
+        Assert.Contains("removed from its cluster", away.Output);
     }
 
     [Fact]
@@ -175,7 +175,7 @@ public sealed class MembershipTests
 
         Assert.Equal(0, await leader.StopAsync());
 
-        Assert.Contains("Transferring leadership before stopping: Done", leader.Output, StringComparison.Ordinal);
+        Assert.Contains("Transferring leadership before stopping: Done", leader.Output);
         await cluster.LeaderAsync(otherThan: leader);
     }
 
@@ -191,7 +191,7 @@ public sealed class MembershipTests
         using (IRunningProgram joining = Launchers.Any.Start([.. arguments, "--peer-advertise", unreachable]))
         {
             await cluster.HoldsAsync("it says why it waits",
-                () => Task.FromResult(joining.Output.Contains($"No node responds at {unreachable}", StringComparison.Ordinal)));
+                () => Task.FromResult(joining.Output.Contains($"No node responds at {unreachable}")));
             Assert.Null(await cluster.RoleOfAsync("n2"));
             Assert.False(joining.HasExited);
         }
@@ -251,6 +251,6 @@ public sealed class MembershipTests
         using IRunningProgram process = Launchers.Any.Start([.. wiped.Arguments, .. flags]);
 
         Assert.Equal(3, await process.ExitCodeAsync());
-        Assert.Contains("already has that name", process.Output, StringComparison.Ordinal);
+        Assert.Contains("already has that name", process.Output);
     }
 }

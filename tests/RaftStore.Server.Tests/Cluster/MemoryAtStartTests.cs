@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -24,13 +23,13 @@ public sealed class MemoryAtStartTests(ITestOutputHelper output)
     /// <summary>How much of it the node misses: more than the others keep in memory for it.</summary>
     private static readonly int Missed = IsFull ? 110 : 75;
 
-    private static readonly string[] Runner = ["env", string.Create(CultureInfo.InvariantCulture, $"DOTNET_GCHeapHardLimit={LimitBytes:x}")];
+    private static readonly string[] Runner = ["env", $"DOTNET_GCHeapHardLimit={LimitBytes:x}"];
 
     // Long elections, because this tests memory and not the speed of the machine. The others drop their log while the node is away, so that it needs
     // a snapshot.
     private static readonly string[] Settings =
     [
-        "--log-retention-size", "0", "--snapshot-log-size", string.Create(CultureInfo.InvariantCulture, $"{(Values - (Missed / 2)) * (long)ValueBytes}"),
+        "--log-retention-size", "0", "--snapshot-log-size", $"{(Values - (Missed / 2)) * (long)ValueBytes}",
         "--request-timeout", "30s", "--heartbeat-interval", "200ms", "--election-timeout-min", "4s", "--election-timeout-max", "6s",
     ];
 
@@ -59,13 +58,12 @@ public sealed class MemoryAtStartTests(ITestOutputHelper output)
 
         await StartAsync(cluster, poor);
 
-        Assert.Contains("raftstore_snapshots_installed_total 1", (await poor.Http.SendJsonAsync(HttpMethod.Get, "/metrics", null)).Body,
-            StringComparison.Ordinal);
+        Assert.Contains("raftstore_snapshots_installed_total 1", (await poor.Http.SendJsonAsync(HttpMethod.Get, "/metrics", null)).Body);
         await StopAsync(poor);
         await StartAsync(cluster, poor);
         foreach (int number in (int[])[0, Values / 2, Values - 1])
         {
-            Assert.StartsWith(KeyOf(number) + "x", (await cluster.GetAsync(poor, KeyOf(number))).Value, StringComparison.Ordinal);
+            Assert.StartsWith(KeyOf(number) + "x", (await cluster.GetAsync(poor, KeyOf(number))).Value);
         }
     }
 
@@ -80,7 +78,7 @@ public sealed class MemoryAtStartTests(ITestOutputHelper output)
         }
     }
 
-    private static string KeyOf(int number) => string.Create(CultureInfo.InvariantCulture, $"fill/{number}");
+    private static string KeyOf(int number) => $"fill/{number}";
 
     private async Task StopAsync(TestNode node)
     {

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Nodes with less memory than their data need.</summary>
@@ -33,7 +31,7 @@ public sealed class MemoryTests
 
         Assert.Equal(100, load.Acknowledged.Count);
         Assert.All(load.Refused,
-            response => Assert.True(response.Status == 507 && response.Body.Contains("--max-memory", StringComparison.Ordinal), $"{response}"));
+            response => Assert.True(response.Status == 507 && response.Body.Contains("--max-memory"), $"{response}"));
         Assert.Equal(256 << 20, (await poor.Http.JsonAsync("/v1/status"))!.Value.GetProperty("memory").GetProperty("limitBytes").GetInt64());
         await load.IsReadAsync(cluster, poor);
 
@@ -79,7 +77,7 @@ public sealed class MemoryTests
         public async Task<int> WriteAsync(TestCluster cluster, int count)
         {
             TestNode[] asked = [.. cluster.Nodes];
-            string[] keys = [.. Enumerable.Range(_begun, count).Select(number => string.Create(CultureInfo.InvariantCulture, $"fill/{number}"))];
+            string[] keys = [.. Enumerable.Range(_begun, count).Select(number => $"fill/{number}")];
             NodeResponse[] responses = await Task.WhenAll(keys.Select((key, i) => asked[(_begun + i) % asked.Length].Http.PutAsync(key, key + _value)));
             _begun += count;
             Acknowledged.AddRange(keys.Where((_, i) => responses[i].Outcome == Outcome.Done));

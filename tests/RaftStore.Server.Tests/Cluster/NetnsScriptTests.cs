@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -10,7 +9,7 @@ public sealed class NetnsScriptTests : IAsyncLifetime
     private static int _clusters;
 
     private readonly string _directory = Path.Combine(Path.GetTempPath(), $"raftstore-netns-{Guid.NewGuid():n}");
-    private readonly string _prefix = string.Create(CultureInfo.InvariantCulture, $"rs{Environment.ProcessId}x{Interlocked.Increment(ref _clusters)}");
+    private readonly string _prefix = $"rs{Environment.ProcessId}x{Interlocked.Increment(ref _clusters)}";
 
     [Fact]
     public async Task Leader_BehindAPacketFilter_IsReplaced()
@@ -23,7 +22,7 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         await ExpectAsync(0, "isolate", leader);
         await UntilAsync(async () => await RunAsync("kvctl", "put", "greeting", "cut") is { Code: 0 }, "the others continue");
         Assert.NotEqual(leader, LeaderIn(await ReadStatusAsync("kvctl", "status", "-o", "json")));
-        Assert.Contains("drop", await ReadStatusAsync("status"), StringComparison.Ordinal);
+        Assert.Contains("drop", await ReadStatusAsync("status"));
         await ExpectAsync(0, "heal");
 
         await ExpectAsync(0, "oneway", "1", "2");
@@ -37,7 +36,7 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         await ExpectAsync(0, "wipe");
 
         Assert.False(Directory.Exists(_directory), "wipe left something behind");
-        Assert.DoesNotContain(_prefix, (await RunProgramAsync("ip", ["netns", "list"])).Output, StringComparison.Ordinal);
+        Assert.DoesNotContain(_prefix, (await RunProgramAsync("ip", ["netns", "list"])).Output);
     }
 
     [Fact]
@@ -50,8 +49,8 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         await ExpectAsync(0, "loss", "90");
         await ExpectAsync(0, "loss", "10");
         string status = await ReadStatusAsync("status");
-        Assert.Contains("< 10 drop", status, StringComparison.Ordinal);
-        Assert.DoesNotContain("< 90 drop", status, StringComparison.Ordinal);
+        Assert.Contains("< 10 drop", status);
+        Assert.DoesNotContain("< 90 drop", status);
         await UntilAsync(async () => await RunAsync("kvctl", "put", "greeting", "lossy") is { Code: 0 }, "writes continue although one packet in ten is lost");
         await ExpectAsync(0, "heal");
 
@@ -85,10 +84,10 @@ public sealed class NetnsScriptTests : IAsyncLifetime
         Assert.Equal(0, (await RunProgramAsync("ip", ["netns", "add", hub])).Code);
         try
         {
-            Assert.Contains("set NETNS to a different name", await ExpectAsync(2, "up"), StringComparison.Ordinal);
+            Assert.Contains("set NETNS to a different name", await ExpectAsync(2, "up"));
             await ExpectAsync(2, "isolate", "1");
             await ExpectAsync(0, "wipe");
-            Assert.Contains(hub, (await RunProgramAsync("ip", ["netns", "list"])).Output, StringComparison.Ordinal);
+            Assert.Contains(hub, (await RunProgramAsync("ip", ["netns", "list"])).Output);
         }
         finally
         {

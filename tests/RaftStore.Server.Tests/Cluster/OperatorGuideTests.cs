@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Net.NetworkInformation;
 using System.Text.RegularExpressions;
 
@@ -31,8 +30,8 @@ public sealed class OperatorGuideTests : IDisposable
         MatchCollection examples = Regex.Matches(text, "```bash\n(?<script>.*?)```(\n\n```text\n(?<printed>.*?)```)?", RegexOptions.Singleline);
         (int clients, int peers) = (FreePorts(1100), FreePorts(1500));
         string script = string.Concat(examples.Select(example => $"{example.Groups["script"].Value}\necho '{Mark}'\n"))
-            .Replace("127.0.0.1:744", string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{clients}"), StringComparison.Ordinal)
-            .Replace("127.0.0.1:754", string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{peers}"), StringComparison.Ordinal);
+            .Replace("127.0.0.1:744", $"127.0.0.1:{clients}")
+            .Replace("127.0.0.1:754", $"127.0.0.1:{peers}");
 
         string[] printed = (await RunAsync(script)).Split(Mark + "\n");
 

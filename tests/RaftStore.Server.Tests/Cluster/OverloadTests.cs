@@ -38,7 +38,7 @@ public sealed class OverloadTests
         {
             writes.AddRange(
                 Enumerable.Range(writes.Count, 20)
-                .Select(number => PutAsync(http, leader, string.Create(CultureInfo.InvariantCulture, $"load/{number}"), value)));
+                .Select(number => PutAsync(http, leader, $"load/{number}", value)));
             await Eventually.PassAsync(TimeSpan.FromMilliseconds(100));
             shed = writes.Count(write => write is { IsCompletedSuccessfully: true, Result.Status: 429 or 503 });
             return shed >= 60;
@@ -82,7 +82,7 @@ public sealed class OverloadTests
         if (!response.IsSuccessStatusCode)
         {
             string body = await response.Content.ReadAsStringAsync();
-            Assert.Contains("\"outcome\":\"not-applied\"", body, StringComparison.Ordinal);
+            Assert.Contains("\"outcome\":\"not-applied\"", body);
             Assert.True(response.Headers.Contains("Retry-After"), body);
         }
 
@@ -92,7 +92,7 @@ public sealed class OverloadTests
     private static async Task<long> MetricAsync(HttpClient http, TestNode node, string name)
     {
         string text = await http.GetStringAsync($"{node.ClientAddress}/metrics");
-        string line = text.Split('\n').Single(line => line.StartsWith($"{name} ", StringComparison.Ordinal));
+        string line = text.Split('\n').Single(line => line.StartsWith($"{name} "));
         return long.Parse(line[(name.Length + 1)..], NumberStyles.Float, CultureInfo.InvariantCulture);
     }
 }

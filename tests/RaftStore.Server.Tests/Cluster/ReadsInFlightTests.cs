@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Cluster.Tests.Chaos;
 using RaftStore.Simulation.Clients;
 
@@ -24,7 +23,7 @@ public sealed class ReadsInFlightTests
         {
             await cluster.AllReadyAsync();
             TestNode stopped = await cluster.LeaderAsync();
-            await WriteAsync(cluster, stopped, history, string.Create(CultureInfo.InvariantCulture, $"{round}.before"));
+            await WriteAsync(cluster, stopped, history, $"{round}.before");
             int served = 0;
             using var stop = new CancellationTokenSource();
             Task[] readers = [.. Enumerable.Range(0, Readers).Select(_ => Task.Run(async () =>
@@ -41,11 +40,11 @@ public sealed class ReadsInFlightTests
             await stop.CancelAsync();
             TestNode next = await cluster.LeaderAsync(otherThan: stopped);
             underWay += readers.Count(reader => !reader.IsCompleted);
-            await WriteAsync(cluster, next, history, string.Create(CultureInfo.InvariantCulture, $"{round}.during"));
+            await WriteAsync(cluster, next, history, $"{round}.during");
 
             // Sent to the frozen leader after that response. When it wakes up, they are in its sockets next to the reads that it had started.
             Task[] late = [.. Enumerable.Range(0, Readers).Select(_ => Task.Run(() => ReadAsync(stopped, history)))];
-            await WriteAsync(cluster, next, history, string.Create(CultureInfo.InvariantCulture, $"{round}.at the end"));
+            await WriteAsync(cluster, next, history, $"{round}.at the end");
             stopped.Resume();
             await Task.WhenAll([.. readers, .. late]);
         }

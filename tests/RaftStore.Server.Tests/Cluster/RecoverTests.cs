@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>A cluster that lost its majority for good, and <c>raftstore recover</c>.</summary>
@@ -46,8 +44,7 @@ public sealed class RecoverTests
         Assert.Equal(revision + 5001, (await left.Http.PutAsync("k0", "after")).Revision);
         string newCluster = await ClusterIdAsync(left.Http);
         Assert.NotEqual(oldCluster, newCluster);
-        Assert.Contains(oldCluster, await File.ReadAllTextAsync(Path.Combine(left.DataPath, $"before-{newCluster}", "identity.json")),
-            StringComparison.Ordinal);
+        Assert.Contains(oldCluster, await File.ReadAllTextAsync(Path.Combine(left.DataPath, $"before-{newCluster}", "identity.json")));
     }
 
     // Defect: they waited for kvctl member add.
@@ -93,7 +90,7 @@ public sealed class RecoverTests
     {
         using IRunningProgram process = Launchers.Any.Start(["recover", .. arguments]);
         int code = await process.ExitCodeAsync();
-        return (code, process.Output.Contains(says, StringComparison.Ordinal)
+        return (code, process.Output.Contains(says)
             ? true : throw new InvalidOperationException($"Not '{says}', but:\n{process.Output}"));
     }
 
@@ -102,6 +99,6 @@ public sealed class RecoverTests
     /// <summary>Every file with its length and the hash of its content.</summary>
     private static string Describe(string directory)
         => string.Join('\n', Directory.EnumerateFiles(directory, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)
-        .Select(path => string.Create(CultureInfo.InvariantCulture,
-            $"{path} {new FileInfo(path).Length} {Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(path)))}")));
+        .Select(path =>
+            $"{path} {new FileInfo(path).Length} {Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(path)))}"));
 }

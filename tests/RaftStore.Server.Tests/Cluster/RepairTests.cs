@@ -36,7 +36,7 @@ public sealed class RepairTests
         using (IRunningProgram recovery = Launchers.Any.Start(["recover", "--data", wrong.DataPath, "--dry-run"]))
         {
             Assert.Equal(0, await recovery.ExitCodeAsync());
-            Assert.Contains("This node's state was wrong", recovery.Output, StringComparison.Ordinal);
+            Assert.Contains("This node's state was wrong", recovery.Output);
         }
 
         wrong.Start();
@@ -44,17 +44,17 @@ public sealed class RepairTests
         Assert.Equal("quarantined", await PhaseAsync(wrong));
         Assert.False(await wrong.Http.IsReadyAsync());
         Assert.Equal(503, (await wrong.Http.GetAsync("k7", "stale")).Status);
-        Assert.Contains("still quarantined", wrong.Server.Output, StringComparison.Ordinal);
+        Assert.Contains("still quarantined", wrong.Server.Output);
         Assert.Equal(0, await wrong.StopAsync());
         wrong.Start();
         await cluster.HoldsAsync("the wrong node has started", async () => await PhaseAsync(wrong) is not (null or "starting"));
         Assert.Equal("quarantined", await PhaseAsync(wrong));
         (int code, string output) = await InProcessKvctl.RunAsync("status", "--endpoints", right.ClientAddress);
-        Assert.True(code == 6 && output.Contains($"kvctl member repair {wrong.Name}", StringComparison.Ordinal), $"{code}: {output}");
+        Assert.True(code == 6 && output.Contains($"kvctl member repair {wrong.Name}"), $"{code}: {output}");
 
         (code, output) = await InProcessKvctl.RunAsync("member", "repair", wrong.Name, "--endpoints", right.ClientAddress, "--timeout", "2m");
 
-        Assert.True(code == 0 && output.Contains($"{wrong.Name} serves again", StringComparison.Ordinal), $"{code}: {output}");
+        Assert.True(code == 0 && output.Contains($"{wrong.Name} serves again"), $"{code}: {output}");
         await cluster.HoldsAsync("the repaired node is ready", wrong.Http.IsReadyAsync);
         Assert.Equal("v7", (await cluster.GetAsync(wrong, "k7")).Value);
         Assert.Equal("v7", (await wrong.Http.GetAsync("k7", "stale")).Value);
@@ -64,7 +64,7 @@ public sealed class RepairTests
         await cluster.HoldsAsync("the repaired node is ready again", wrong.Http.IsReadyAsync);
         Assert.Equal("after", (await cluster.GetAsync(wrong, "k7")).Value);
         (code, output) = await InProcessKvctl.RunAsync("member", "repair", wrong.Name, "--endpoints", right.ClientAddress);
-        Assert.True(code == 3 && output.Contains("not quarantined", StringComparison.Ordinal), $"{code}: {output}");
+        Assert.True(code == 3 && output.Contains("not quarantined"), $"{code}: {output}");
         await cluster.HoldsAsync("the status is good", async () => (await InProcessKvctl.RunAsync("status", "--endpoints", right.ClientAddress)).Code == 0);
     }
 

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 
@@ -24,8 +23,8 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         (int code, string output) = await RunAsync(_basePort, "up");
 
         Assert.True(code == 1, output);
-        Assert.StartsWith($"Port {_basePort + distance} is in use", output, StringComparison.Ordinal);
-        Assert.Contains($"BASE_PORT={_basePort + 200} ", output, StringComparison.Ordinal);
+        Assert.StartsWith($"Port {_basePort + distance} is in use", output);
+        Assert.Contains($"BASE_PORT={_basePort + 200} ", output);
         Assert.False(Directory.Exists(_directory), output);
     }
 
@@ -45,7 +44,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         (int code, string output) = await RunAsync(_basePort, arguments);
 
         Assert.True(code == 1, output);
-        Assert.Contains("No node of this cluster runs", output, StringComparison.Ordinal);
+        Assert.Contains("No node of this cluster runs", output);
         Assert.False(other.Pending(), output);
     }
 
@@ -59,8 +58,8 @@ public sealed class ScriptFailureTests : IAsyncLifetime
             (int code, string output) = await RunAsync(_basePort, "up");
 
             Assert.True(code == 1, output);
-            Assert.Contains("n1 did not start", output, StringComparison.Ordinal);
-            Assert.Contains("Stopping the nodes", output, StringComparison.Ordinal);
+            Assert.Contains("n1 did not start", output);
+            Assert.Contains("Stopping the nodes", output);
             Assert.False(File.Exists(Path.Combine(_directory, "run", "n2.pid")), output);
         }
 
@@ -70,7 +69,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
 
         // This cluster has data now, so the script refuses another base port, and says what to do.
         (int thirdCode, string third) = await RunAsync(_basePort, "up");
-        Assert.True(thirdCode == 2 && third.Contains("cluster.sh wipe", StringComparison.Ordinal), third);
+        Assert.True(thirdCode == 2 && third.Contains("cluster.sh wipe"), third);
 
         // A stopped node has no faults to heal.
         Assert.Equal(0, (await RunAsync(_usedPort.Value, "kill", "3")).Code);
@@ -86,13 +85,13 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         using Process process = Start(_basePort, ["up"]);
         Task<string> errors = process.StandardError.ReadToEndAsync();
         string pidFile = Path.Combine(_directory, "run", "n3.pid");
-        await Eventually.HoldsAsync("the third node was started", () => Task.FromResult(File.Exists(pidFile) || process.HasExited));
+        await Eventually.HoldsAsync("the third node was started", () => File.Exists(pidFile) || process.HasExited);
         Signals.Send(process.Id, Signals.Interrupt);
         await process.WaitForExitAsync();
 
         string said = await errors;
         Assert.True(process.ExitCode == 130, $"{process.ExitCode}: {said}");
-        Assert.Contains("Stopped. Start again with", said, StringComparison.Ordinal);
+        Assert.Contains("Stopped. Start again with", said);
         Assert.False(File.Exists(pidFile), said);
     }
 
@@ -108,7 +107,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         // The mask of ignored signals, in which the lowest bit is SIGHUP (man 5 proc).
         string pid = (await File.ReadAllTextAsync(Path.Combine(_directory, "run", "n1.pid"))).Split(' ')[0];
         string status = await File.ReadAllTextAsync($"/proc/{pid}/status");
-        string mask = status.Split('\n').Single(line => line.StartsWith("SigIgn:", StringComparison.Ordinal))["SigIgn:".Length..];
+        string mask = status.Split('\n').Single(line => line.StartsWith("SigIgn:"))["SigIgn:".Length..];
         Assert.Equal(1, Convert.ToInt64(mask.Trim(), 16) & 1);
     }
 
@@ -132,7 +131,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
 
         (int code, string output) = await RunAsync(_basePort, "start", "1");
 
-        Assert.True(code == expectedCode && output.Contains(expected, StringComparison.Ordinal), $"{code}: {output}");
+        Assert.True(code == expectedCode && output.Contains(expected), $"{code}: {output}");
     }
 
     [Fact]
@@ -142,7 +141,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         string said = await process.StandardError.ReadToEndAsync();
         await process.WaitForExitAsync();
 
-        Assert.Contains("KVCTL_TIMEOUT", said, StringComparison.Ordinal);
+        Assert.Contains("KVCTL_TIMEOUT", said);
         Assert.Equal((2, false), (process.ExitCode, Directory.Exists(_directory)));
     }
 
@@ -155,7 +154,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
             (int code, string output) = await RunAsync(_basePort, "up");
 
             Assert.Equal(2, code);
-            Assert.Contains($"DATA_DIR={_directory} is not a directory", output, StringComparison.Ordinal);
+            Assert.Contains($"DATA_DIR={_directory} is not a directory", output);
         }
         finally
         {
@@ -171,7 +170,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         await process.WaitForExitAsync();
 
         // The script may first say that it waits for another test's build.
-        Assert.EndsWith("Cannot write to /proc/raftstore: set DATA_DIR to another directory.\n", said, StringComparison.Ordinal);
+        Assert.EndsWith("Cannot write to /proc/raftstore: set DATA_DIR to another directory.\n", said);
         Assert.Equal(2, process.ExitCode);
     }
 
@@ -185,7 +184,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         await process.WaitForExitAsync();
 
         Assert.Equal(2, process.ExitCode);
-        Assert.Contains($"n1 at 127.0.0.1:7401 is not in {_directory}: set DATA_DIR", said, StringComparison.Ordinal);
+        Assert.Contains($"n1 at 127.0.0.1:7401 is not in {_directory}: set DATA_DIR", said);
     }
 
     // Defect: "heal 1" healed everything, as if the 1 were not there.
@@ -202,8 +201,8 @@ public sealed class ScriptFailureTests : IAsyncLifetime
         (int code, string output) = await RunAsync(_basePort, arguments);
 
         Assert.Equal(2, code);
-        Assert.StartsWith($"{arguments[0]} takes ", output, StringComparison.Ordinal);
-        Assert.Contains($"'{arguments[^1]}'", output, StringComparison.Ordinal);
+        Assert.StartsWith($"{arguments[0]} takes ", output);
+        Assert.Contains($"'{arguments[^1]}'", output);
     }
 
     public ValueTask InitializeAsync() => ValueTask.CompletedTask;
@@ -231,7 +230,7 @@ public sealed class ScriptFailureTests : IAsyncLifetime
             Environment =
             {
                 ["DATA_DIR"] = directory ?? _directory,
-                ["BASE_PORT"] = basePort.ToString(CultureInfo.InvariantCulture),
+                ["BASE_PORT"] = basePort.ToString(),
                 ["RAFTSTORE_NODE_ADDRESS"] = nodeAddress,
                 ["RAFTSTORE"] = _server,
                 ["KVCTL_TIMEOUT"] = timeout,

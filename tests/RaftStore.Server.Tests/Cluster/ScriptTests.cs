@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 
 namespace RaftStore.Cluster.Tests;
 
@@ -14,7 +13,7 @@ public sealed class ScriptTests : IAsyncLifetime
     {
         (int code, string output) = await RunAsync("cluster.sh", "up");
         Assert.True(code == 0, output);
-        Assert.All(["n1", "n2", "n3", "leader", "Three things to try"], word => Assert.Contains(word, output, StringComparison.Ordinal));
+        Assert.All(["n1", "n2", "n3", "leader", "Three things to try"], word => Assert.Contains(word, output));
 
         await PutInTheEndAsync("greeting", "hello");
         Assert.Equal("hello", (await ExpectAsync(0, "kvctl", "get", "greeting")).Trim());
@@ -23,9 +22,9 @@ public sealed class ScriptTests : IAsyncLifetime
         await PutInTheEndAsync("greeting", "again");
 
         (_, string status) = await RunAsync("cluster.sh", "status");
-        string killed = status.Split('\n').Single(line => line.Contains("stopped", StringComparison.Ordinal)).Split(' ')[0];
+        string killed = status.Split('\n').Single(line => line.Contains("stopped")).Split(' ')[0];
         await ExpectAsync(0, "cluster.sh", "start", killed);
-        Assert.Contains($"{killed} was not paused", await ExpectAsync(0, "cluster.sh", "resume", killed), StringComparison.Ordinal);
+        Assert.Contains($"{killed} was not paused", await ExpectAsync(0, "cluster.sh", "resume", killed));
         await ExpectAsync(0, "cluster.sh", "pause", "leader");
         Assert.Equal("again", (await ExpectAsync(0, "kvctl", "get", "greeting")).Trim());
 
@@ -36,7 +35,7 @@ public sealed class ScriptTests : IAsyncLifetime
         // Cut the network for real: the leader is alone, and the others continue without it.
         await ExpectAsync(0, "cluster.sh", "isolate", "leader");
         await PutInTheEndAsync("greeting", "cut");
-        Assert.Contains("lost", await ExpectAsync(0, "kvctl", "chaos", "status"), StringComparison.Ordinal);
+        Assert.Contains("lost", await ExpectAsync(0, "kvctl", "chaos", "status"));
         await ExpectAsync(0, "cluster.sh", "heal");
         await ExpectAsync(0, "cluster.sh", "partition", "1,2", "3");
         Assert.Equal("cut", (await ExpectAsync(0, "kvctl", "get", "greeting")).Trim());
@@ -45,7 +44,7 @@ public sealed class ScriptTests : IAsyncLifetime
         await PutInTheEndAsync("greeting", "again");
         await ExpectAsync(2, "cluster.sh", "kill", "4");
         await ExpectAsync(0, "cluster.sh", "down");
-        Assert.Contains("stopped", await RunAsync("cluster.sh", "status") is var down ? down.Output : string.Empty, StringComparison.Ordinal);
+        Assert.Contains("stopped", await RunAsync("cluster.sh", "status") is var down ? down.Output : string.Empty);
 
         await ExpectAsync(0, "cluster.sh", "up");
         Assert.Equal("again", (await ExpectAsync(0, "kvctl", "get", "greeting")).Trim());
@@ -64,7 +63,7 @@ public sealed class ScriptTests : IAsyncLifetime
         await AreHealthyAsync(5);
         await ExpectAsync(0, "cluster.sh", "kill", "1");
         Directory.Delete(Path.Combine(_directory, "n1"), recursive: true);
-        Assert.Contains("cluster.sh replace 1", await ExpectAsync(1, "cluster.sh", "start", "1"), StringComparison.Ordinal);
+        Assert.Contains("cluster.sh replace 1", await ExpectAsync(1, "cluster.sh", "start", "1"));
         await ExpectAsync(0, "cluster.sh", "replace", "1");
         await AreHealthyAsync(5);
         await ExpectAsync(0, "cluster.sh", "remove", "leader");
@@ -101,7 +100,7 @@ public sealed class ScriptTests : IAsyncLifetime
         await Eventually.HoldsAsync($"{count} nodes are healthy", async () =>
         {
             (_, status) = await RunAsync("cluster.sh", "status");
-            return status.Split('\n').Count(line => line.Contains(" healthy", StringComparison.Ordinal)) == count;
+            return status.Split('\n').Count(line => line.Contains(" healthy")) == count;
         }, () => status);
     }
 
@@ -143,9 +142,9 @@ public sealed class ScriptTests : IAsyncLifetime
 
                 // As kvctl check does. Defect: the restarted node refused to run with it.
                 ["RAFTSTORE_NODE_ADDRESS"] = arguments is ["start", ['n', char number]] ? $"127.0.0.1:{_basePort + number - '0'}" : null,
-                ["BASE_PORT"] = _basePort.ToString(CultureInfo.InvariantCulture),
+                ["BASE_PORT"] = _basePort.ToString(),
                 ["KVCTL_ENDPOINTS"] = string.Join(',',
-                    Enumerable.Range(1, 5).Select(node => string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{_basePort + node}"))),
+                    Enumerable.Range(1, 5).Select(node => $"http://127.0.0.1:{_basePort + node}")),
             },
         };
         using Process process = Process.Start(start)!;

@@ -22,7 +22,7 @@ public sealed class SettingsTests
         using var server = Launchers.Any.Start(["--data", data, .. flag == "--name" ? Array.Empty<string>() : ["--name", "n1"], flag, value]);
 
         Assert.Equal(2, await server.ExitCodeAsync());
-        Assert.Contains(named, server.Output, StringComparison.Ordinal);
+        Assert.Contains(named, server.Output);
         Assert.False(Directory.Exists(data), "the data directory was made before the settings were checked");
     }
 
@@ -35,6 +35,6 @@ public sealed class SettingsTests
         Assert.All(
             ["--name", "--data", "--listen", "--peer-listen", "--cluster", "--advertise", "--peer-advertise", "--allowed-hosts", "--insecure",
                 "--heartbeat-interval", "--request-timeout", "--max-memory"],
-            flag => Assert.Contains(flag, server.Output, StringComparison.Ordinal));
+            flag => Assert.Contains(flag, server.Output));
     }
 }

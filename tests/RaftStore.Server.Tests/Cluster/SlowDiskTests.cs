@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Cluster.Tests;
 
 /// <summary>Disks that are slow, or hang.</summary>
@@ -22,7 +20,7 @@ public sealed class SlowDiskTests
         Assert.Equal(200, (await follower.Http.SendJsonAsync(HttpMethod.Post, "/v1/faults", $$"""{"stallLogMs":{{HangMs}}}""")).Status);
         for (int i = 0; i < 100; i++)
         {
-            string value = i.ToString(CultureInfo.InvariantCulture);
+            string value = i.ToString();
             await cluster.PutAsync(follower, "k", value);
             Assert.Equal(value, (await cluster.GetAsync(follower, "k")).Value);
         }
@@ -32,7 +30,7 @@ public sealed class SlowDiskTests
 
         // The member responds and its completed syncs were fast, so only the pending write shows the fault.
         await cluster.HoldsAsync("doctor reports the disk", async () => await InProcessKvctl.RunAsync("doctor", "--endpoints", follower.ClientAddress)
-            is (6, var printed) && printed.Contains($"The disk of {follower.Name} is stuck", StringComparison.Ordinal));
+            is (6, var printed) && printed.Contains($"The disk of {follower.Name} is stuck"));
 
         // If it is killed now, it starts with less than readers had already seen, and gets the rest again.
         follower.Kill();
@@ -54,7 +52,7 @@ public sealed class SlowDiskTests
         await cluster.AllReadyAsync();
         string value = new('v', ValueBytes);
         await Task.WhenAll(
-            Enumerable.Range(0, Values).Select(number => cluster.PutAsync(node, string.Create(CultureInfo.InvariantCulture, $"large{number}"), value)));
+            Enumerable.Range(0, Values).Select(number => cluster.PutAsync(node, $"large{number}", value)));
         Assert.Equal(0, await node.StopAsync());
 
         disk.SlowDown(DiskBytesPerSecond);
@@ -64,7 +62,7 @@ public sealed class SlowDiskTests
         int written = 0;
         for (; await TestCluster.StatusNumberAsync(node, "snapshotIndex") == 0; written++)
         {
-            NodeResponse response = await node.Http.PutAsync("small", string.Create(CultureInfo.InvariantCulture, $"{written}"));
+            NodeResponse response = await node.Http.PutAsync("small", $"{written}");
             Assert.True(response.Outcome == Outcome.Done, $"write {written}: {response}\n{node.Output}");
         }
 

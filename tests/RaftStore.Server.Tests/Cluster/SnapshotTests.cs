@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json;
 
 namespace RaftStore.Cluster.Tests;
@@ -20,7 +19,7 @@ public sealed class SnapshotTests
         {
             while (!enough.IsCancellationRequested)
             {
-                revisions.Add((await cluster.PutAsync(leader, "k", revisions.Count.ToString(CultureInfo.InvariantCulture))).Revision);
+                revisions.Add((await cluster.PutAsync(leader, "k", revisions.Count.ToString())).Revision);
             }
         });
 
@@ -41,7 +40,7 @@ public sealed class SnapshotTests
 
         NodeResponse read = await node.GetAsync("k");
         Assert.Equal(revisions.FindLast(one => one <= revision), read.ModRevision);
-        Assert.Equal(revisions.IndexOf(read.ModRevision).ToString(CultureInfo.InvariantCulture), read.Value);
+        Assert.Equal(revisions.IndexOf(read.ModRevision).ToString(), read.Value);
         Assert.InRange(read.Revision, revision + 1_000_000_000, long.MaxValue);
         Assert.Equal(read.Revision + 1, (await node.PutAsync("k", "after")).Revision);
         JsonElement members = (await node.JsonAsync("/v1/cluster"))!.Value;

@@ -37,7 +37,7 @@ public sealed class StalledClientTests
         {
         }
 
-        await cluster.HoldsAsync("it is logged", () => Task.FromResult(cluster.Logs.Contains($"{socket.LocalEndPoint}", StringComparison.Ordinal)));
+        await cluster.HoldsAsync("it is logged", () => Task.FromResult(cluster.Logs.Contains($"{socket.LocalEndPoint}")));
     }
 
     private static async Task<Socket> ConnectAsync(int port, string sent)

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
@@ -22,8 +21,7 @@ public sealed class UnfinishedBodiesTests
         await cluster.AllReadyAsync();
         long term = await cluster.TermAsync();
         byte[] request = Encoding.ASCII.GetBytes(
-            string.Create(CultureInfo.InvariantCulture,
-            $"PUT /v1/kv/endless HTTP/1.1\r\nHost: localhost\r\nContent-Length: {valueBytes}\r\n\r\n{new string('x', valueBytes - 6)}"));
+            $"PUT /v1/kv/endless HTTP/1.1\r\nHost: localhost\r\nContent-Length: {valueBytes}\r\n\r\n{new string('x', valueBytes - 6)}");
         List<Socket> clients = [];
         try
         {

@@ -26,8 +26,8 @@ public sealed class UnknownEntryTests
             node.Start();
             Assert.Equal(5, await node.Server.ExitCodeAsync(TimeSpan.FromMinutes(2)));
             string lastLine = LastLine(node);
-            Assert.Contains($"Entry {index} of term 1 cannot be applied", lastLine, StringComparison.Ordinal);
-            Assert.Contains("newer version", lastLine, StringComparison.Ordinal);
+            Assert.Contains($"Entry {index} of term 1 cannot be applied", lastLine);
+            Assert.Contains("newer version", lastLine);
         }
 
         Assert.Contains("EE-EE-EE-EE", Entries(node.DataPath));
@@ -44,7 +44,7 @@ public sealed class UnknownEntryTests
         node.Start();
 
         Assert.Equal(3, await node.Server.ExitCodeAsync());
-        Assert.Contains($"This build is too old: the cluster uses rules version {RulesVersion.Latest + 1:D}", LastLine(node), StringComparison.Ordinal);
+        Assert.Contains($"This build is too old: the cluster uses rules version {RulesVersion.Latest + 1:D}", LastLine(node));
     }
 
     [Fact]
@@ -62,7 +62,7 @@ public sealed class UnknownEntryTests
         {
             node.Start();
             Assert.Equal(5, await node.Server.ExitCodeAsync(TimeSpan.FromMinutes(2)));
-            Assert.Contains("time", LastLine(node), StringComparison.Ordinal);
+            Assert.Contains("time", LastLine(node));
         }
     }
 
@@ -76,12 +76,12 @@ public sealed class UnknownEntryTests
         long index = AppendTo(node.DataPath, [0xEE, 0xEE, 0xEE, 0xEE], clusterTimeMs: null);
         AppendTo(node.DataPath, PutCommand.Encode("after\n"u8, "secret"u8), clusterTimeMs: null);
 
-        Assert.Contains($"--before-entry {index} ", await RecoverAsync(5), StringComparison.Ordinal);
-        Assert.Contains($"up to {index + 1}", await RecoverAsync(2, "--before-entry", "0"), StringComparison.Ordinal);
+        Assert.Contains($"--before-entry {index} ", await RecoverAsync(5));
+        Assert.Contains($"up to {index + 1}", await RecoverAsync(2, "--before-entry", "0"));
         string report = await RecoverAsync(0, "--before-entry", $"{index}");
 
-        Assert.Contains($"Given up: entries {index} to {index + 1}, with 1 request of clients", report, StringComparison.Ordinal);
-        Assert.Contains($"entry {index + 1} of term 1: Put after%0A\n", report, StringComparison.Ordinal);
+        Assert.Contains($"Given up: entries {index} to {index + 1}, with 1 request of clients", report);
+        Assert.Contains($"entry {index + 1} of term 1: Put after%0A\n", report);
         Assert.Contains("EE-EE-EE-EE", Entries(Assert.Single(Directory.GetDirectories(node.DataPath, "before-*"))));
         node.Start();
         Assert.Equal("v", (await cluster.GetAsync(node, "before")).Value);

@@ -44,7 +44,7 @@ public sealed class UnreadResponsesTests
             string value = new('v', 200_000);
             await cluster.PutAsync(node, "honest", value);
             Assert.True(node.IsRunning, node.Output);
-            Assert.DoesNotContain("Memory is nearly used up", node.Output, StringComparison.Ordinal);
+            Assert.DoesNotContain("Memory is nearly used up", node.Output);
         }
         finally
         {

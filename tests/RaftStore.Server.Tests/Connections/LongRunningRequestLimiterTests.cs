@@ -10,7 +10,7 @@ public sealed class LongRunningRequestLimiterTests
         LongRunningRequestLimiter requests = new(maxStreams: 512);
         Assert.All(Enumerable.Range(0, 448), _ => Assert.Null(requests.Enter()));
 
-        Assert.Contains("another connection", requests.Enter()?.Detail, StringComparison.Ordinal);
+        Assert.Contains("another connection", requests.Enter()?.Detail);
         requests.Leave();
         requests.Leave();
 

@@ -37,7 +37,7 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         Assert.Equal(1_400_000, (await _etcd.ListAsync("k")).Kvs![0].Value.Length);
         Assert.Equal(2, await CountPagesAsync(""));
         Assert.Equal(1, (await _etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes(longest) })).Deleted);
-        Assert.Contains("65536", (await _etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes(longest + "k") })).Message, StringComparison.Ordinal);
+        Assert.Contains("65536", (await _etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes(longest + "k") })).Message);
         Assert.Equal((StatusCode.InvalidArgument, "etcdserver: request is too large"),
             await _etcd.RefusalAsync(EtcdMethods.Put, new PutRequest { Key = Bytes("k"), Value = new byte[1_600_000] }));
 
@@ -181,7 +181,7 @@ public sealed class EtcdCornerTests : IAsyncLifetime
         Metadata ada = await LogInAsync(_etcd, "ada", "hers");
 
         Assert.Equal(StatusCode.PermissionDenied, (await _etcd.RefusalAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest(), ada)).Code);
-        Assert.Contains("too large", await (await _server.Client.PostAsync("/v3/watch", watches)).Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        Assert.Contains("too large", await (await _server.Client.PostAsync("/v3/watch", watches)).Content.ReadAsStringAsync());
     }
 
     [Fact]

@@ -31,7 +31,7 @@ public sealed class EtcdQueueTests(OneNode node) : IDisposable, IClassFixture<On
 
         await _etcd.CallAsync(EtcdMethods.Unlock, new UnlockRequest { Key = first.Key });
 
-        Assert.StartsWith(OneNode.Key() + "/", Text((await last).Key), StringComparison.Ordinal);
+        Assert.StartsWith(OneNode.Key() + "/", Text((await last).Key));
 
         Task WaitingAsync(int keys) => TestServer.UntilAsync(
             async () => (await _etcd.ListAsync(nameof(Lock_WaitingClientLeaves_TheNextGetsIt) + "/")).Count == keys, $"{keys} keys are in the queue");

@@ -48,7 +48,7 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
     {
         using HttpResponseMessage response = await node.Client.PostAsync("/v3/election/resign", new StringContent("{}"));
 
-        Assert.Contains("""\"leader\" field must be provided""", await response.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        Assert.Contains("""\"leader\" field must be provided""", await response.Content.ReadAsStringAsync());
     }
 
     [Fact]
@@ -143,7 +143,7 @@ public sealed class JsonGatewayTests(OneNode node) : IClassFixture<OneNode>
     [Fact]
     public async Task EveryMethod_EmptyRequest_IsUnderstood()
     {
-        IEnumerable<string> paths = MappedRoute.Of(node.Server).Where(route => route.Path.StartsWith("/v3/", StringComparison.Ordinal))
+        IEnumerable<string> paths = MappedRoute.Of(node.Server).Where(route => route.Path.StartsWith("/v3/"))
             .Select(route => route.Path);
         Assert.NotEmpty(paths);
 

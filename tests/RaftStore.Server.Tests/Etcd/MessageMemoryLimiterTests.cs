@@ -82,7 +82,7 @@ public sealed class MessageMemoryLimiterTests
         await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = new byte[50_000] } });
 
         Assert.True((await EtcdCaller.NextAsync(watch)).Created);
-        await TestServer.UntilAsync(() => Task.FromResult(server.Service<MemoryBudget>().Requests.UsedBytes == 0), "the memory is released");
+        await TestServer.UntilAsync(() => server.Service<MemoryBudget>().Requests.UsedBytes == 0, "the memory is released");
     }
 
     [Fact]
@@ -138,7 +138,7 @@ public sealed class MessageMemoryLimiterTests
 
         all.ForEach(permit => permit.Dispose());
         await etcd.CallAsync(EtcdMethods.Put, put, gzip);
-        await TestServer.UntilAsync(() => Task.FromResult(memory.UsedBytes == 0), "the memory is released");
+        await TestServer.UntilAsync(() => memory.UsedBytes == 0, "the memory is released");
     }
 
     [Fact]

@@ -39,7 +39,7 @@ public sealed class FaultsJsonTests
     [InlineData("""{"to":["\uD800"],"drop":true}""", "half of a surrogate pair")]
     [InlineData("""{"pause":1}""", "cannot have 'pause'. Use to, from, drop, delayMs, stallLogMs, tickFactor")]
     public void Parse_Malformed_SaysWhatIsWrong(string body, string detail)
-        => Assert.Contains(detail, Parse(body, out _)?.Detail, StringComparison.Ordinal);
+        => Assert.Contains(detail, Parse(body, out _)?.Detail);
 
     [Fact]
     public void With_PartialChange_KeepsTheRest()

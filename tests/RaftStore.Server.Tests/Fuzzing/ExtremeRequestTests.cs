@@ -120,8 +120,8 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
             ? RouteExamples.MakeGrpc(_server.BaseAddress, "/etcdserverpb.Auth/UserAdd", [0x0A, 1, (byte)'x', 0x12, 1, (byte)'y'])
             : Json("POST", "/v3/auth/user/add", """{"name":"x","password":"y"}"""));
 
-        Assert.Contains("Unexpected error", $"{response.Headers}{await response.Content.ReadAsStringAsync()}", StringComparison.Ordinal);
-        Assert.StartsWith("System.ObjectDisposedException", Assert.Single(_failures.Lines), StringComparison.Ordinal);
+        Assert.Contains("Unexpected error", $"{response.Headers}{await response.Content.ReadAsStringAsync()}");
+        Assert.StartsWith("System.ObjectDisposedException", Assert.Single(_failures.Lines));
     }
 
     /// <summary>Values of a message's type. The first is ordinary, and each other differs from it in one field.</summary>
@@ -227,7 +227,7 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
     private IEnumerable<HttpRequestMessage> Variations(MappedRoute route, string method)
     {
         string body = Bodies.GetValueOrDefault(route.Path, "{}");
-        string path = Placeholder().Replace(route.Path, route.Path.Contains("lease", StringComparison.Ordinal) ? "7" : "x");
+        string path = Placeholder().Replace(route.Path, route.Path.Contains("lease") ? "7" : "x");
         string target = route.Policy.MetricName is "range" or "watch" ? path + "?prefix=a" : path;
         foreach (string varied in Vary(body).Where(_ => method is not ("GET" or "DELETE")).Prepend(body))
         {
@@ -296,7 +296,7 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
                 // etcd's locks and elections refuse with the code Unknown, which is a 500 too.
                 bool isInternal = response.StatusCode == HttpStatusCode.InternalServerError
                     && !Regex.IsMatch(await response.Content.ReadAsStringAsync(CancellationToken.None), "\"code\":2[,}]");
-                if (isInternal || headers.Contains("Exception was", StringComparison.Ordinal))
+                if (isInternal || headers.Contains("Exception was"))
                 {
                     _failures.Add($"{request.Method} {request.RequestUri!.PathAndQuery} {request.Headers} {body}".ReplaceLineEndings(" "));
                 }
@@ -321,7 +321,7 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
         public void Add(string line) => Lines.Enqueue(line[..Math.Min(line.Length, 700)]);
 
         /// <summary>Ignores Kestrel and gRPC, which also log errors when a client disconnects.</summary>
-        public ILogger CreateLogger(string categoryName) => categoryName.StartsWith("RaftStore", StringComparison.Ordinal) ? this : NullLogger.Instance;
+        public ILogger CreateLogger(string categoryName) => categoryName.StartsWith("RaftStore") ? this : NullLogger.Instance;
 
         public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Error;
 

@@ -54,7 +54,7 @@ public sealed class EmbeddedServerTests : IDisposable
         await PutAsync(survivors[0], "during", "2");
 
         StorageIoException failure = await Assert.ThrowsAsync<StorageIoException>(() => servers[victim].Completion.WaitAsync(Deadline));
-        Assert.Contains("I/O error", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("I/O error", failure.Message);
         Assert.True(idle.Client.Poll(Deadline, SelectMode.SelectRead) && idle.Available == 0, "the failed server closes its connections without a response");
         await Assert.ThrowsAsync<HttpRequestException>(() => GetAsync(servers[victim], "before"));
         Assert.Same(failure, (await Assert.ThrowsAsync<InvalidOperationException>(() => servers[victim].WaitUntilReadyAsync())).InnerException);
@@ -141,7 +141,7 @@ public sealed class EmbeddedServerTests : IDisposable
         await second.WaitUntilReadyAsync().WaitAsync(Deadline);
 
         Assert.Equal("value", await GetAsync(second, "key"));
-        Assert.Contains(log.Lines, line => line.Contains("not meant for production", StringComparison.Ordinal));
+        Assert.Contains(log.Lines, line => line.Contains("not meant for production"));
     }
 
     [Theory]
@@ -152,7 +152,7 @@ public sealed class EmbeddedServerTests : IDisposable
     {
         RaftStoreServerOptions options = new() { DataDirectory = _data.FullName, Flags = { [flag] = value } };
 
-        Assert.Contains(message, (await Assert.ThrowsAsync<SettingsException>(() => RaftStoreServer.StartAsync(options))).Message, StringComparison.Ordinal);
+        Assert.Contains(message, (await Assert.ThrowsAsync<SettingsException>(() => RaftStoreServer.StartAsync(options))).Message);
         Assert.Empty(_data.EnumerateFileSystemInfos());
     }
 
@@ -166,7 +166,7 @@ public sealed class EmbeddedServerTests : IDisposable
         disk.CapacityBytes = disk.UsedBytes;
         await TestServer.UntilAsync(async () => !await IsHealthyAsync(), "the node is unhealthy");
         using HttpResponseMessage alarms = await _client.PostAsync(new Uri(server.ClientUrls[0], "/v3/maintenance/alarm"), new StringContent("{}"));
-        Assert.Contains("NOSPACE", await alarms.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        Assert.Contains("NOSPACE", await alarms.Content.ReadAsStringAsync());
 
         disk.CapacityBytes = long.MaxValue;
         await TestServer.UntilAsync(IsHealthyAsync, "the node is healthy");

@@ -25,7 +25,7 @@ public sealed class NodeFailureTests
 
     [Fact]
     public void Failure_OutOfMemoryInAnEntry_DoesNotAdviseGivingItUp() => Assert.DoesNotContain(
-        "--before-entry", NodeFailure.From(new Node.ApplyException(new EntryId(9, 2), new InsufficientMemoryException())).Line, StringComparison.Ordinal);
+        "--before-entry", NodeFailure.From(new Node.ApplyException(new EntryId(9, 2), new InsufficientMemoryException())).Line);
 
     [Theory]
     [MemberData(nameof(Failures), DisableDiscoveryEnumeration = true)]
@@ -34,7 +34,7 @@ public sealed class NodeFailureTests
         NodeFailure failure = NodeFailure.From(exception);
 
         Assert.Equal(exitCode, failure.ExitCode);
-        Assert.Contains(text, failure.Line, StringComparison.Ordinal);
+        Assert.Contains(text, failure.Line);
         Assert.DoesNotContain('\n', failure.Line);
     }
 }

@@ -99,8 +99,8 @@ public sealed class NodeHostTests
                 cluster.SettingsOf(member.Name) with { PeerListen = member.PeerAddress, PeerAdvertise = member.PeerAddress, InitialMembers = [.. moved] });
         }
 
-        await Eventually.HoldsAsync("the list has the new addresses", () => Task.FromResult(
-            cluster["n1"].Members!.Voters.Select(member => member.PeerAddress).SequenceEqual(moved.Select(member => member.PeerAddress))));
+        await Eventually.HoldsAsync("the list has the new addresses", () => 
+            cluster["n1"].Members!.Voters.Select(member => member.PeerAddress).SequenceEqual(moved.Select(member => member.PeerAddress)));
         Assert.All(cluster.Names, name => Assert.Empty(cluster[name].DuplicatePeers));
     }
 
@@ -128,10 +128,10 @@ public sealed class NodeHostTests
         await using (NodeHost clone = new(settings, NullLoggerFactory.Instance, fatal => Volatile.Write(ref failure, fatal)))
         {
             await clone.StartAsync(CancellationToken.None);
-            await Eventually.HoldsAsync("the clone exits", () => Task.FromResult(Volatile.Read(ref failure) is not null));
+            await Eventually.HoldsAsync("the clone exits", () => Volatile.Read(ref failure) is not null);
         }
 
-        Assert.Contains("claimed to be n2", Assert.IsType<DataDirectoryException>(failure).Message, StringComparison.Ordinal);
+        Assert.Contains("claimed to be n2", Assert.IsType<DataDirectoryException>(failure).Message);
         Assert.Null(cluster.EndOf("n2"));
         await using NodeHost again = new(settings, NullLoggerFactory.Instance, _ => { });
         await Assert.ThrowsAsync<DataDirectoryException>(() => again.StartAsync(CancellationToken.None));
@@ -157,7 +157,7 @@ public sealed class NodeHostTests
 
         File.Delete(marker);
         await cluster.StartAsync("n2");
-        await Eventually.HoldsAsync("n1 forgets it", () => Task.FromResult(!cluster["n1"].OlderCopyPeers.Any()));
+        await Eventually.HoldsAsync("n1 forgets it", () => !cluster["n1"].OlderCopyPeers.Any());
     }
 
     [Fact]
@@ -168,7 +168,7 @@ public sealed class NodeHostTests
         await cluster.StartAsync("n1");
 
         Eventually.True(
-            () => cluster["n1"].PhaseDetail.StartsWith($"waiting to meet n3 ({cluster.PeerAddressOf("n3")}", StringComparison.Ordinal),
+            () => cluster["n1"].PhaseDetail.StartsWith($"waiting to meet n3 ({cluster.PeerAddressOf("n3")}"),
             $"n1 names n3; it says: {cluster["n1"].PhaseDetail}");
         Assert.Equal(NodePhase.Forming, cluster["n1"].Phase);
         Assert.Null(cluster["n1"].Replica);
@@ -186,8 +186,8 @@ public sealed class NodeHostTests
         await cluster.StartAsync(settings with { InitialMembers = [.. settings.InitialMembers, new InitialMember("n4", "127.0.0.1:1")] });
 
         Eventually.True(
-            () => cluster["n1"].PhaseDetail.Contains("n2 lists n4=127.0.0.1:1, which n1 does not list", StringComparison.Ordinal)
-                && cluster["n2"].PhaseDetail.Contains("n2 lists n4=127.0.0.1:1, which n1 does not list", StringComparison.Ordinal),
+            () => cluster["n1"].PhaseDetail.Contains("n2 lists n4=127.0.0.1:1, which n1 does not list")
+                && cluster["n2"].PhaseDetail.Contains("n2 lists n4=127.0.0.1:1, which n1 does not list"),
             "both say in what the lists differ");
         Assert.Equal(NodePhase.Forming, cluster["n3"].Phase);
     }
@@ -205,7 +205,7 @@ public sealed class NodeHostTests
 
         Eventually.True(() => cluster.EndOf("n3") is not null, "the wiped node ends");
         Assert.Equal(3, cluster.EndOf("n3")!.Value.ExitCode);
-        Assert.Contains("already has a member named n3", cluster.EndOf("n3")!.Value.Line, StringComparison.Ordinal);
+        Assert.Contains("already has a member named n3", cluster.EndOf("n3")!.Value.Line);
         await cluster.StopAsync("n3");
         await cluster.PutAsync("n1", "key", "value");
         Assert.Equal("value", await cluster.GetAsync("n2", "key"));
@@ -223,7 +223,7 @@ public sealed class NodeHostTests
         DataDirectoryException e = await Assert.ThrowsAsync<DataDirectoryException>(() => cluster.StartAsync(settings));
 
         Assert.Equal(3, NodeFailure.From(e).ExitCode);
-        Assert.Contains("belongs to node n1", e.Message, StringComparison.Ordinal);
+        Assert.Contains("belongs to node n1", e.Message);
     }
 
     [Fact]
@@ -250,7 +250,7 @@ public sealed class NodeHostTests
             taken.Listen();
             IOException e = await Assert.ThrowsAsync<IOException>(() => cluster.StartAsync("n1"));
             Assert.Equal(2, NodeFailure.From(e).ExitCode);
-            Assert.Contains("--peer-listen", e.Message, StringComparison.Ordinal);
+            Assert.Contains("--peer-listen", e.Message);
         }
 
         await cluster.StartAsync("n1");
@@ -288,7 +288,7 @@ public sealed class NodeHostTests
         await using NodeHost host = new(settings, log, _ => { });
         await host.StartAsync(CancellationToken.None);
 
-        Assert.Equal(isGiven, log.Lines.Any(line => line.Contains("--cluster", StringComparison.Ordinal)));
+        Assert.Equal(isGiven, log.Lines.Any(line => line.Contains("--cluster")));
     }
 
     // Defect: the token wrapped the callback's exception, which escaped, and nobody heard of the failure.
@@ -353,7 +353,7 @@ public sealed class NodeHostTests
 
         DataDirectoryException e = await Assert.ThrowsAsync<DataDirectoryException>(() => cluster.StartAsync("n1"));
 
-        Assert.EndsWith(file, e.Path, StringComparison.Ordinal);
+        Assert.EndsWith(file, e.Path);
         Assert.Equal(3, NodeFailure.From(e).ExitCode);
     }
 

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Daemon;
 
 namespace RaftStore.Server.Tests.Hosting;
@@ -78,7 +77,7 @@ public sealed class ProcessTuningTests
 
     // Field 41, "policy" (man 5 proc).
     private static int Policy()
-        => int.Parse(File.ReadAllText("/proc/thread-self/stat").Split(')')[^1].Split(' ')[39], CultureInfo.InvariantCulture);
+        => int.Parse(File.ReadAllText("/proc/thread-self/stat").Split(')')[^1].Split(' ')[39]);
 
     private static void Sample(ProcessTuning tuning, int clients)
     {

@@ -50,7 +50,7 @@ public sealed class ProgramTests : IDisposable
         (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", $"http://127.0.0.1:{port}", "--peer-listen", "127.0.0.1:0");
 
         Assert.Equal(2, exitCode);
-        Assert.Contains($"127.0.0.1:{port}", Assert.Single(errors.TrimEnd().Split('\n')), StringComparison.Ordinal);
+        Assert.Contains($"127.0.0.1:{port}", Assert.Single(errors.TrimEnd().Split('\n')));
         Assert.False(Directory.Exists(Data));
     }
 
@@ -67,7 +67,7 @@ public sealed class ProgramTests : IDisposable
         Assert.All(lines, line => Assert.Matches(@"^\d{4}-\d\d-\d\dT[\d:.]{12}Z$", (string?)line["Timestamp"]));
         Assert.Equal((1000, Data), ((int)lines[0]["EventId"]!, (string?)lines[0]["State"]!["DataPath"]));
         Assert.Equal("Critical", (string?)lines[^1]["LogLevel"]);
-        Assert.Contains($"{taken.LocalEndpoint}", (string?)lines[^1]["Message"], StringComparison.Ordinal);
+        Assert.Contains($"{taken.LocalEndpoint}", (string?)lines[^1]["Message"]);
     }
 
     [Fact]
@@ -77,7 +77,7 @@ public sealed class ProgramTests : IDisposable
             "127.0.0.1:0");
 
         Assert.Equal(2, exitCode);
-        Assert.Contains("--listen http://192.0.2.1:7400", Assert.Single(errors.TrimEnd().Split('\n')), StringComparison.Ordinal);
+        Assert.Contains("--listen http://192.0.2.1:7400", Assert.Single(errors.TrimEnd().Split('\n')));
         Assert.False(Directory.Exists(Data));
     }
 
@@ -91,7 +91,7 @@ public sealed class ProgramTests : IDisposable
         (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", "http://127.0.0.1:0", "--peer-listen", $"127.0.0.1:{port}");
 
         Assert.Equal(2, exitCode);
-        Assert.Contains($"127.0.0.1:{port}", Assert.Single(errors.TrimEnd().Split('\n')), StringComparison.Ordinal);
+        Assert.Contains($"127.0.0.1:{port}", Assert.Single(errors.TrimEnd().Split('\n')));
     }
 
     [Fact]
@@ -103,7 +103,7 @@ public sealed class ProgramTests : IDisposable
         (int exitCode, string errors) = await RunAsync("--data", Data, "--listen", "http://127.0.0.1:0", "--peer-listen", "127.0.0.1:0");
 
         Assert.Equal(3, exitCode);
-        Assert.Contains(Data, Assert.Single(errors.TrimEnd().Split('\n')), StringComparison.Ordinal);
+        Assert.Contains(Data, Assert.Single(errors.TrimEnd().Split('\n')));
         Assert.Equal(["holiday.jpg"], Directory.GetFileSystemEntries(Data).Select(Path.GetFileName));
     }
 
@@ -174,7 +174,7 @@ public sealed class ProgramTests : IDisposable
     private static async Task<(int ExitCode, string Errors)> RunAsync(params string[] arguments)
     {
         ProgramResult ran = await RunToEndAsync(arguments);
-        Assert.DoesNotContain("   at ", ran.Printed, StringComparison.Ordinal);
+        Assert.DoesNotContain("   at ", ran.Printed);
         return (ran.Code, ran.Errors);
     }
 
@@ -188,9 +188,9 @@ public sealed class ProgramTests : IDisposable
         // The interim response proves that the server has accepted the request and is reading its body.
         byte[] interim = new byte[25];
         await client.GetStream().ReadExactlyAsync(interim);
-        Assert.StartsWith("HTTP/1.1 100", System.Text.Encoding.ASCII.GetString(interim), StringComparison.Ordinal);
+        Assert.StartsWith("HTTP/1.1 100", System.Text.Encoding.ASCII.GetString(interim));
         await client.GetStream().WriteAsync("ha"u8.ToArray());
-        Assert.DoesNotContain("Stopping", process.Output, StringComparison.Ordinal);
+        Assert.DoesNotContain("Stopping", process.Output);
         return client;
     }
 

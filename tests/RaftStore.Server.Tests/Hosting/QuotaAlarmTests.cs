@@ -34,8 +34,8 @@ public sealed class QuotaAlarmTests
 
         alarm.Check(store.Current);
 
-        Assert.Equal(["nearly full", "has space again"], log.Lines.Select(line => line.Contains("nearly full", StringComparison.Ordinal)
-            ? "nearly full" : line.Contains("has space again", StringComparison.Ordinal) ? "has space again" : line));
+        Assert.Equal(["nearly full", "has space again"], log.Lines.Select(line => line.Contains("nearly full")
+            ? "nearly full" : line.Contains("has space again") ? "has space again" : line));
     }
 
     [Fact]
@@ -53,7 +53,7 @@ public sealed class QuotaAlarmTests
             Assert.Equal(store.Current.CompactedRevision == 0, log.Lines.IsEmpty);
         }
 
-        Assert.Contains("historyPercent", Assert.Single(log.Lines), StringComparison.Ordinal);
+        Assert.Contains("historyPercent", Assert.Single(log.Lines));
     }
 
     [Fact]
@@ -71,7 +71,7 @@ public sealed class QuotaAlarmTests
             Assert.Equal(token <= 1000, log.Lines.IsEmpty);
         }
 
-        Assert.Contains("has 1000 logins", Assert.Single(log.Lines), StringComparison.Ordinal);
+        Assert.Contains("has 1000 logins", Assert.Single(log.Lines));
     }
 
     private static void Apply(KvStore store, ReadOnlySpan<byte> command)

@@ -39,12 +39,12 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         }
 
         Assert.Equal("v", await second.GetStringAsync("/v1/kv/k"));
-        Assert.Contains("dg==", (await PostAsync(replicas[1], "/v3/kv/range", """{"key":"aw=="}""")).Body, StringComparison.Ordinal);
+        Assert.Contains("dg==", (await PostAsync(replicas[1], "/v3/kv/range", """{"key":"aw=="}""")).Body);
         Assert.Equal(HttpStatusCode.OK, (await PostAsync(replicas[1], "/v3/lease/grant", """{"TTL":60}""")).Status);
-        Assert.DoesNotContain("\"r1\"", await second.GetStringAsync("/v1/status"), StringComparison.Ordinal);
+        Assert.DoesNotContain("\"r1\"", await second.GetStringAsync("/v1/status"));
 
-        Assert.Contains("read replica", (await PostAsync(Voter, "/v1/cluster/members/r1/promote", "")).Body, StringComparison.Ordinal);
-        Assert.Contains("read replica", (await PostAsync(Voter, "/v3/cluster/member/promote", """{"ID":2}""")).Body, StringComparison.Ordinal);
+        Assert.Contains("read replica", (await PostAsync(Voter, "/v1/cluster/members/r1/promote", "")).Body);
+        Assert.Contains("read replica", (await PostAsync(Voter, "/v3/cluster/member/promote", """{"ID":2}""")).Body);
         JsonNode listed = JsonNode.Parse((await PostAsync(Voter, "/v3/cluster/member/list", "{}")).Body)!;
         Assert.Equal([false, true, true], listed["members"]!.AsArray().Select(member => (bool?)member!["isLearner"] == true));
 
@@ -68,11 +68,11 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         await Eventually.HoldsAsync("the replica is not ready", async () =>
         {
             using HttpResponseMessage probe = await _client.GetAsync(new Uri(small.ClientUrls[0], "/readyz"));
-            return (await probe.Content.ReadAsStringAsync()).Contains("--max-memory", StringComparison.Ordinal);
+            return (await probe.Content.ReadAsStringAsync()).Contains("--max-memory");
         });
         Assert.Equal(HttpStatusCode.ServiceUnavailable, (await PostAsync(small, "/v3/kv/put", """{"key":"aw==","value":"dg=="}""")).Status);
-        Assert.Contains("not-applied", (await PostAsync(small, "/v1/leases", """{"ttl":"1h"}""")).Body, StringComparison.Ordinal);
-        Assert.Contains("--max-memory", (await PostAsync(small, "/v1/cluster/members/r/promote", "")).Body, StringComparison.Ordinal);
+        Assert.Contains("not-applied", (await PostAsync(small, "/v1/leases", """{"ttl":"1h"}""")).Body);
+        Assert.Contains("--max-memory", (await PostAsync(small, "/v1/cluster/members/r/promote", "")).Body);
 
         await small.StopAsync();
         RaftStoreServer large = await ReadyAsync(await StartAsync("r", disk));
@@ -95,7 +95,7 @@ public sealed class ReadReplicaTests : IAsyncDisposable
         RaftStoreServer successor = await ReadyAsync(await StartAsync("r", new(), leaves: true));
         Assert.Equal("3", await ReplicaIdsAsync());
         RaftStoreServer twin = await StartAsync("r", new());
-        Assert.Contains("is alive", (await Assert.ThrowsAsync<DataDirectoryException>(() => twin.Completion)).Message, StringComparison.Ordinal);
+        Assert.Contains("is alive", (await Assert.ThrowsAsync<DataDirectoryException>(() => twin.Completion)).Message);
         await successor.StopAsync();
         Assert.Equal("", await ReplicaIdsAsync());
 
@@ -108,7 +108,7 @@ public sealed class ReadReplicaTests : IAsyncDisposable
 
         await Voter.StopAsync();
         DataDirectoryException refused = await Assert.ThrowsAsync<DataDirectoryException>(() => StartAsync("n1", _voterDisk));
-        Assert.Contains("did not join as a read replica", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("did not join as a read replica", refused.Message);
     }
 
     // Defect: a node noticed that it was alone only by its campaign, and a replica never campaigns.
@@ -130,7 +130,7 @@ public sealed class ReadReplicaTests : IAsyncDisposable
 
         RaftStoreServer alone = await StartAsync("r", disk);
 
-        await Eventually.HoldsAsync("it finds no leader", () => Task.FromResult(alone.Services.GetRequiredService<NodeHost>().IsCutOff));
+        await Eventually.HoldsAsync("it finds no leader", () => alone.Services.GetRequiredService<NodeHost>().IsCutOff);
         using HttpResponseMessage read = await _client.GetAsync(new Uri(alone.ClientUrls[0], "/v1/kv/k?consistency=stale"));
         Assert.Equal(hasAccount ? HttpStatusCode.ServiceUnavailable : HttpStatusCode.OK, read.StatusCode);
     }

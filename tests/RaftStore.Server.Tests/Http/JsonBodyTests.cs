@@ -33,7 +33,7 @@ public sealed class JsonBodyTests
     {
         byte[] json = [.. "{\"success\":[{\"get\":{\"key\":\""u8, 0xFF, .. "\"}}]}"u8];
 
-        Assert.Contains("not valid UTF-8", JsonBody.Parse(json, out TransactionRequest _)?.Detail, StringComparison.Ordinal);
+        Assert.Contains("not valid UTF-8", JsonBody.Parse(json, out TransactionRequest _)?.Detail);
     }
 
     [Theory]
@@ -55,8 +55,8 @@ public sealed class JsonBodyTests
     [Fact]
     public void Format_Member_HasReplacesOnlyAsALearner()
     {
-        Assert.DoesNotContain("replaces", Format(new ClusterMember("1", "n1", "voter")), StringComparison.Ordinal);
-        Assert.EndsWith(""","replaces":null}""", Format(new ClusterMember("1", "n1", "learner")), StringComparison.Ordinal);
+        Assert.DoesNotContain("replaces", Format(new ClusterMember("1", "n1", "voter")));
+        Assert.EndsWith(""","replaces":null}""", Format(new ClusterMember("1", "n1", "learner")));
     }
 
     [Fact]

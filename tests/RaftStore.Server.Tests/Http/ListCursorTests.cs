@@ -50,7 +50,7 @@ public sealed class ListCursorTests
 
     [Fact]
     public void Cursor_OfAnotherQuery_IsRefused() =>
-        Assert.Contains("another query", ListCursor.TryDecode(new ListCursor(5, 7, "key"u8.ToArray()).Encode(), 8, out _)!.Detail, StringComparison.Ordinal);
+        Assert.Contains("another query", ListCursor.TryDecode(new ListCursor(5, 7, "key"u8.ToArray()).Encode(), 8, out _)!.Detail);
 
     [Fact]
     public void Digest_OfDifferentQueries_Differs()

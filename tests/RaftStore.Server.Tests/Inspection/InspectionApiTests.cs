@@ -99,7 +99,7 @@ public sealed class InspectionApiTests(OneNode node) : IClassFixture<OneNode>
 
         Assert.Equal((keys.Length, keys.Sum(key => key.Key.Length + key.Bytes)), ((int)sizes.Keys, (int)sizes.Bytes));
         Assert.Equal([shared + "many/", .. Enumerable.Range(0, 19).Select(i => $"{shared}single{39 - i}")], sizes.Entries.Select(entry => Text(entry.Key)));
-        Assert.Equal(keys.Where(key => key.Key.Contains("/many/", StringComparison.Ordinal)).Sum(key => key.Key.Length + key.Bytes), sizes.Entries[0].Bytes);
+        Assert.Equal(keys.Where(key => key.Key.Contains("/many/")).Sum(key => key.Key.Length + key.Bytes), sizes.Entries[0].Bytes);
     }
 
     [Fact]

@@ -31,7 +31,7 @@ public sealed class HelpTests
 
             Assert.True(lines.Length <= MaxLines, $"{command.FullName()}: {lines.Length} lines");
             Assert.All(lines, line => Assert.True(line.Length <= MaxColumns, line));
-            Assert.DoesNotContain(lines, line => line.StartsWith("  --endpoints", StringComparison.Ordinal));
+            Assert.DoesNotContain(lines, line => line.StartsWith("  --endpoints"));
             Assert.All(command.Subcommands, child =>
                 Assert.Contains(lines, line => Regex.IsMatch(line, $"^  {child.Name} +{Regex.Escape(CommandHelp.Summary(child))}$")));
         }
@@ -54,12 +54,12 @@ public sealed class HelpTests
         ParseResult parsed = _root.Parse([.. CommandLineParser.SplitCommandLine(arguments.Replace('\'', '"'))]);
 
         Assert.Null(ParseErrors.Of(parsed));
-        Assert.Contains(example, Examples.Of(parsed.CommandResult.Command), StringComparison.Ordinal);
+        Assert.Contains(example, Examples.Of(parsed.CommandResult.Command));
     });
 
     [Fact]
     public async Task Help_OfASubcommand_HasTheOptionsThatItInherits() =>
-        Assert.Contains("\n  --from-context NAME ", await RunAsync("kvctl mirror verify --help"), StringComparison.Ordinal);
+        Assert.Contains("\n  --from-context NAME ", await RunAsync("kvctl mirror verify --help"));
 
     [Fact]
     public async Task Options_ListsGlobalOptionsVariablesAndExitCodes()
@@ -68,7 +68,7 @@ public sealed class HelpTests
 
         Assert.All(
             [.. _root.Options.Select(option => option.Name), "KVCTL_ENDPOINTS", "KVCTL_TOKEN", "KVCTL_PASSWORD", "7  not logged in"],
-            word => Assert.Contains(word, text, StringComparison.Ordinal));
+            word => Assert.Contains(word, text));
         Assert.All(text.Split('\n'), line => Assert.True(line.Length <= MaxColumns, line));
     }
 

@@ -111,8 +111,8 @@ public sealed class UsageTests
         Shell.Ran ran = await Shell.RunAsync(line.Split(' '), [], isTerminal: false, Nowhere);
 
         Assert.Equal((2, ""), (ran.Code, ran.Text));
-        Assert.StartsWith("kvctl: ", ran.Error, StringComparison.Ordinal);
-        Assert.Contains(named ?? "kvctl", ran.Error, StringComparison.Ordinal);
+        Assert.StartsWith("kvctl: ", ran.Error);
+        Assert.Contains(named ?? "kvctl", ran.Error);
     }
 
     [Fact]
@@ -135,7 +135,7 @@ public sealed class UsageTests
         Shell.Ran ran = await Shell.RunAsync(["del", "--prefix", ""], [], isTerminal: false, Nowhere);
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains("would delete everything", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("would delete everything", ran.Error);
     }
 
     [Theory]
@@ -171,7 +171,7 @@ public sealed class UsageTests
         Shell.Ran ran = await Shell.RunAsync(line.Split(' '), [], isTerminal: false, _ => null);
 
         Assert.Equal((0, ""), (ran.Code, ran.Error));
-        Assert.Contains("--endpoints", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("--endpoints", ran.Text);
     }
 
     [Theory]
@@ -206,7 +206,7 @@ public sealed class UsageTests
             isTerminal: false,
             name => name == "KVCTL_TIMEOUT" ? environment : null);
 
-        Assert.Equal((isRefused, isRefused), (ran.Code != 0, ran.Error.Contains("KVCTL_TIMEOUT", StringComparison.Ordinal)));
+        Assert.Equal((isRefused, isRefused), (ran.Code != 0, ran.Error.Contains("KVCTL_TIMEOUT")));
     }
 
     [Fact]

@@ -46,7 +46,7 @@ public sealed class FairQueuingTests
         Action release = TakeAll(server, "writes") + TakeAll(server, "reads") + TakeAll(server, "scans");
         Task<HttpResponseMessage>[] waiting =
             [server.Client.PutAsync("/v1/kv/x", Json("x")), server.Client.GetAsync("/v1/kv"), server.Client.GetAsync("/v1/kv?consistency=stale")];
-        await TestServer.UntilAsync(() => Task.FromResult(Levels(server).Sum(level => level.Load.Waiting) == 3), "all three requests are queued");
+        await TestServer.UntilAsync(() => Levels(server).Sum(level => level.Load.Waiting) == 3, "all three requests are queued");
 
         using HttpRequestMessage guarded = new(HttpMethod.Post, renew) { Headers = { { "Idempotency-Key", "once" } } };
         Assert.Equal(HttpStatusCode.OK, (await server.Client.SendAsync(guarded)).StatusCode);
@@ -59,7 +59,7 @@ public sealed class FairQueuingTests
 
         release();
         Assert.All(await Task.WhenAll(waiting), response => Assert.Equal(HttpStatusCode.OK, response.StatusCode));
-        await TestServer.UntilAsync(() => Task.FromResult(Levels(server).All(level => level.Load.UsedSeats == 0)), "every seat is released");
+        await TestServer.UntilAsync(() => Levels(server).All(level => level.Load.UsedSeats == 0), "every seat is released");
     }
 
     [Fact]
@@ -77,7 +77,7 @@ public sealed class FairQueuingTests
         release();
 
         Assert.Single((await EtcdCaller.NextAsync(stream)).Events!);
-        await TestServer.UntilAsync(() => Task.FromResult(Levels(server).All(level => level.Load.UsedSeats == 0)), "every seat is released");
+        await TestServer.UntilAsync(() => Levels(server).All(level => level.Load.UsedSeats == 0), "every seat is released");
     }
 
     [Theory]
@@ -105,7 +105,7 @@ public sealed class FairQueuingTests
         (keepsStream ? null : stream)?.Dispose();
         release();
 
-        await TestServer.UntilAsync(() => Task.FromResult(keepsStream ? memory.UsedBytes < bothBytes : memory.UsedBytes == 0), "the memory is released");
+        await TestServer.UntilAsync(() => keepsStream ? memory.UsedBytes < bothBytes : memory.UsedBytes == 0, "the memory is released");
     }
 
     [Theory]
@@ -118,17 +118,17 @@ public sealed class FairQueuingTests
         Action release = TakeAll(server, "scans");
         MemoryLimiter memory = server.Service<MemoryBudget>().Requests;
         Task<HttpResponseMessage> list = server.Client.GetAsync("/v1/kv");
-        await TestServer.UntilAsync(() => Task.FromResult(scans.Load.Waiting == 1), "the list is queued");
+        await TestServer.UntilAsync(() => scans.Load.Waiting == 1, "the list is queued");
 
         long queued = scans.Load.Queued;
         Task<HttpResponseMessage> write = server.Client.PostAsync(path, Json("{}" + new string(' ', 100_000)));
-        await TestServer.UntilAsync(() => Task.FromResult(scans.Load.Queued > queued), "the body has reached the queue");
+        await TestServer.UntilAsync(() => scans.Load.Queued > queued, "the body has reached the queue");
         long heldBytes = memory.UsedBytes;
         release();
 
         Assert.Equal(100_002, heldBytes);
         Assert.Equal((HttpStatusCode.OK, HttpStatusCode.OK), ((await write).StatusCode, (await list).StatusCode));
-        await TestServer.UntilAsync(() => Task.FromResult(memory.UsedBytes == 0), "the memory is released");
+        await TestServer.UntilAsync(() => memory.UsedBytes == 0, "the memory is released");
     }
 
     [Fact]
@@ -155,7 +155,7 @@ public sealed class FairQueuingTests
             int before = writes.Load.Waiting;
             Task put = caller.PutAsync("x", new string('x', 1_000_000));
             puts.Add(put);
-            await TestServer.UntilAsync(() => Task.FromResult(put.IsCompleted || writes.Load.Waiting > before), "the put is queued or refused");
+            await TestServer.UntilAsync(() => put.IsCompleted || writes.Load.Waiting > before, "the put is queued or refused");
             return !put.IsCompleted;
         }
     }
@@ -175,11 +175,11 @@ public sealed class FairQueuingTests
         (await server.Client.PostAsync("/v1/faults", Json("""{"stallLogMs":600000}"""))).EnsureSuccessStatusCode();
         DeleteRangeRequest all = new() { Key = EtcdCaller.Bytes("k"), RangeEnd = EtcdCaller.Bytes("l") };
         Task first = greedy.CallAsync(EtcdMethods.DeleteRange, all);
-        await TestServer.UntilAsync(() => Task.FromResult(writes.Load.UsedSeats == writes.Limit), "the first delete has all seats");
+        await TestServer.UntilAsync(() => writes.Load.UsedSeats == writes.Limit, "the first delete has all seats");
         Task second = greedy.CallAsync(EtcdMethods.DeleteRange, all);
-        await TestServer.UntilAsync(() => Task.FromResult(writes.Load.Waiting == 1), "the second delete is queued");
+        await TestServer.UntilAsync(() => writes.Load.Waiting == 1, "the second delete is queued");
         Task cheap = server.Client.PutAsync("/v1/kv/x", Json("x"));
-        await TestServer.UntilAsync(() => Task.FromResult(writes.Load.UsedSeats == writes.Limit + 1), "the put has a seat");
+        await TestServer.UntilAsync(() => writes.Load.UsedSeats == writes.Limit + 1, "the put has a seat");
 
         (await server.Client.DeleteAsync("/v1/faults")).EnsureSuccessStatusCode();
         await Task.WhenAll(first, second, cheap);
@@ -198,7 +198,7 @@ public sealed class FairQueuingTests
         (await server.Client.PostAsync("/v1/faults", Json("""{"stallLogMs":600000}"""))).EnsureSuccessStatusCode();
 
         Task<HttpResponseMessage> revert = server.Client.PostAsync("/v1/revert?prefix=k/", Json("""{"to":"2"}"""));
-        await TestServer.UntilAsync(() => Task.FromResult(writes.Load.UsedSeats > 0), "the revert has its seats");
+        await TestServer.UntilAsync(() => writes.Load.UsedSeats > 0, "the revert has its seats");
         long seats = writes.Load.UsedSeats;
         (await server.Client.DeleteAsync("/v1/faults")).EnsureSuccessStatusCode();
 

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -145,8 +144,8 @@ public sealed class MemoryBudgetTests
         ];
         string path = Path.Combine(Repository.Root, "docs", "reference", "limits.md");
         string page = File.ReadAllText(path);
-        int start = page.IndexOf(Marker, StringComparison.Ordinal) + Marker.Length;
-        string expected = page[..start] + string.Join('\n', rows) + page[page.IndexOf("\n\n", start, StringComparison.Ordinal)..];
+        int start = page.IndexOf(Marker) + Marker.Length;
+        string expected = page[..start] + string.Join('\n', rows) + page[page.IndexOf("\n\n", start)..];
         if (Environment.GetEnvironmentVariable("RAFTSTORE_UPDATE_REFERENCE") == "1")
         {
             File.WriteAllText(path, expected);
@@ -157,6 +156,6 @@ public sealed class MemoryBudgetTests
         string Row(string name, Func<MemoryShares, double> of) => $"| {name} | " + string.Join(" | ", columns.Select(
             column => string.Join(" / ", new[] { of(column.Empty), of(column.Full) }.Select(Format).Distinct()))) + " |";
 
-        static string Format(double number) => number.ToString(number < 10 ? "0.#" : "0", CultureInfo.InvariantCulture);
+        static string Format(double number) => number.ToString(number < 10 ? "0.#" : "0");
     }
 }

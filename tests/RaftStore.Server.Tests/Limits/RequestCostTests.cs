@@ -46,11 +46,11 @@ public sealed class RequestCostTests : IAsyncLifetime
         foreach (TxnRequest request in costly)
         {
             (StatusCode code, string message) = await _etcd.RefusalAsync(EtcdMethods.Txn, request);
-            Assert.Equal((StatusCode.InvalidArgument, true), (code, message.Contains(Limit, StringComparison.Ordinal)));
+            Assert.Equal((StatusCode.InvalidArgument, true), (code, message.Contains(Limit)));
         }
 
         DeleteRangeRequest all = new() { Key = Bytes("t/"), RangeEnd = Bytes("t0") };
-        Assert.Contains(Limit, (await _etcd.RefusalAsync(EtcdMethods.DeleteRange, all)).Message, StringComparison.Ordinal);
+        Assert.Contains(Limit, (await _etcd.RefusalAsync(EtcdMethods.DeleteRange, all)).Message);
         Assert.Equal(30, (await _etcd.ListAsync("t/")).Count);
         Assert.True((await _etcd.CallAsync(EtcdMethods.Txn, new TxnRequest { Compare = [compare], Success = [delete] })).Succeeded);
         Assert.Equal(20, (await _etcd.CallAsync(EtcdMethods.DeleteRange, all)).Deleted);
@@ -63,7 +63,7 @@ public sealed class RequestCostTests : IAsyncLifetime
     {
         string body = $$$"""{"encoding":"utf8","success":[{"{{{operation}}}":{"prefix":"t/"}}]}""";
         using HttpResponseMessage refused = await _server.Client.PostAsync("/v1/txn", Json(body));
-        Assert.Contains(Limit, await ProblemAssert.IsAsync(ProblemType.RangeTooLarge, refused), StringComparison.Ordinal);
+        Assert.Contains(Limit, await ProblemAssert.IsAsync(ProblemType.RangeTooLarge, refused));
 
         (await _server.Client.PutAsync("/v1/auth/users/root", Json("""{"password":"his","roles":["root"]}"""))).EnsureSuccessStatusCode();
         (await _server.Client.PutAsync("/v1/auth/users/ada", Json("""{"password":"hers","roles":[]}"""))).EnsureSuccessStatusCode();

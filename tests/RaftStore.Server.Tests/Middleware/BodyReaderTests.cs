@@ -8,7 +8,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Server.Tests.Middleware;
 
 /// <summary>A route with long JSON bodies, as transactions will have. The limit on values does not apply to them.</summary>
-public sealed class BodyReaderTests : IClassFixture<OneNode>
+public sealed class BodyReaderTests
 {
     private const int MaxBytes = 4 << 20;
 
@@ -39,7 +39,7 @@ public sealed class BodyReaderTests : IClassFixture<OneNode>
         Problem? problem = await _bodies.ReadJsonAsync(Request(new byte[MaxBytes + 1], isAnnounced), Route, body);
 
         Assert.Equal(ProblemType.InvalidRequest, problem?.Type);
-        Assert.Contains($"{MaxBytes}", problem!.Detail, StringComparison.Ordinal);
+        Assert.Contains($"{MaxBytes}", problem!.Detail);
     }
 
     [Fact]

@@ -60,7 +60,7 @@ public sealed class KeyCodecTests
             random.NextBytes(bytes);
             string plain = Base64Url.EncodeToString(bytes);
             string padded = plain + new string('=', (4 - (plain.Length % 4)) % 4);
-            foreach (string text in new[] { plain, padded, padded.Replace("=", "%3D", StringComparison.Ordinal) })
+            foreach (string text in new[] { plain, padded, padded.Replace("=", "%3D") })
             {
                 Assert.Equal(KeyDecodeResult.Done, KeyCodec.DecodeBase64(text, target, out int decoded));
                 Assert.Equal(bytes, target.AsSpan(0, decoded));

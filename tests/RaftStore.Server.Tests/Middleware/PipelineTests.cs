@@ -27,7 +27,7 @@ public sealed class PipelineTests(OneNode node) : IClassFixture<OneNode>
 
         InvalidOperationException error = await Assert.ThrowsAsync<InvalidOperationException>(() => app.StartAsync());
 
-        Assert.Contains($"{Path} must name its HTTP methods and call RequirePermission", error.Message, StringComparison.Ordinal);
+        Assert.Contains($"{Path} must name its HTTP methods and call RequirePermission", error.Message);
     }
 
     [Fact]
@@ -37,8 +37,8 @@ public sealed class PipelineTests(OneNode node) : IClassFixture<OneNode>
 
         Assert.Equal((StatusCodes.Status202Accepted, 1), (await SendAsync(app, Path), _handled));
         await TestServer.UntilAsync(
-            () => Task.FromResult(app.Services.GetRequiredService<PrometheusExporter>().Scrape().Split('\n')
-                .Contains("raftstore_http_requests_total{route=\"new\",method=\"POST\",status=\"202\"} 1")),
+            () => app.Services.GetRequiredService<PrometheusExporter>().Scrape().Split('\n')
+                .Contains("raftstore_http_requests_total{route=\"new\",method=\"POST\",status=\"202\"} 1"),
             "the request is counted");
     }
 

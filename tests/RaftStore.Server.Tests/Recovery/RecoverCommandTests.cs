@@ -17,6 +17,6 @@ public sealed class RecoverCommandTests
     {
         SettingsException e = Assert.Throws<SettingsException>(() => RecoverCommand.Run(arguments.Split(' '), TextWriter.Null));
 
-        Assert.StartsWith(said, e.Message, StringComparison.Ordinal);
+        Assert.StartsWith(said, e.Message);
     }
 }

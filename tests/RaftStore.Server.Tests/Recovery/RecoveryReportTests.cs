@@ -39,7 +39,7 @@ public sealed class RecoveryReportTests
 
         RecoveryReport.Write(output, "/data", state, RestoredCluster.Create(state.Identity.Cluster, "n1", "127.0.0.1:7500", (14, 2), unixTimeMs: 0)!);
 
-        Assert.Contains(said, output.ToString(), StringComparison.Ordinal);
-        Assert.Contains("holds            1 key, ", output.ToString(), StringComparison.Ordinal);
+        Assert.Contains(said, output.ToString());
+        Assert.Contains("holds            1 key, ", output.ToString());
     }
 }

@@ -63,7 +63,7 @@ public sealed class AuditLogTests : IDisposable
             ],
             said);
         Assert.All(lines, line => Assert.Equal("127.0.0.1", (string?)line["from"]));
-        Assert.DoesNotContain("hidden", await File.ReadAllTextAsync(Path), StringComparison.Ordinal);
+        Assert.DoesNotContain("hidden", await File.ReadAllTextAsync(Path));
         Assert.True(OperatingSystem.IsWindows() || File.GetUnixFileMode(Path) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
     }
 
@@ -140,7 +140,7 @@ public sealed class AuditLogTests : IDisposable
         }
 
         Assert.Equal(11, Directory.GetFiles(_directory.FullName).Length);
-        Assert.Contains("key 99", await File.ReadAllTextAsync(Path), StringComparison.Ordinal);
+        Assert.Contains("key 99", await File.ReadAllTextAsync(Path));
         Assert.All(Directory.GetFiles(_directory.FullName), file => Assert.InRange(new FileInfo(file).Length, 1, 1000));
     }
 
@@ -165,7 +165,7 @@ public sealed class AuditLogTests : IDisposable
     {
         try
         {
-            return File.ReadAllText(Path).Contains(text, StringComparison.Ordinal);
+            return File.ReadAllText(Path).Contains(text);
         }
         catch (FileNotFoundException)
         {

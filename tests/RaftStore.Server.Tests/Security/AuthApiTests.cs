@@ -282,8 +282,8 @@ public sealed class AuthApiTests(AuthApiTests.Node node) : IClassFixture<AuthApi
 
         Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", (await EtcdCaller.NextAsync(stream)).CancelReason);
         string read = await lines.ReadToEndAsync();
-        Assert.Contains(Convert.ToBase64String("seen"u8), read, StringComparison.Ordinal);
-        Assert.DoesNotContain(Convert.ToBase64String("unseen"u8), read, StringComparison.Ordinal);
+        Assert.Contains(Convert.ToBase64String("seen"u8), read);
+        Assert.DoesNotContain(Convert.ToBase64String("unseen"u8), read);
     }
 
     [Fact]

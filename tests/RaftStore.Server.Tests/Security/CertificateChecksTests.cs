@@ -44,7 +44,7 @@ public sealed class CertificateChecksTests : IDisposable
         files.Reload();
 
         Assert.Equal(reason is not null, ReferenceEquals(old, files.Current));
-        Assert.Contains(reason ?? host, _log.Lines.Last(), StringComparison.Ordinal);
+        Assert.Contains(reason ?? host, _log.Lines.Last());
     }
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class CertificateChecksTests : IDisposable
         File.Copy(renewed.Key, used.Key, overwrite: true);
 
         files.Reload();
-        Assert.Contains("--peer-tls-ca", _log.Lines.Last(), StringComparison.Ordinal);
+        Assert.Contains("--peer-tls-ca", _log.Lines.Last());
         File.AppendAllText(_ca.CaFile, "\n" + File.ReadAllText(next.CaFile));
         files.Reload();
 
@@ -77,7 +77,7 @@ public sealed class CertificateChecksTests : IDisposable
 
         files.Reload();
 
-        Assert.Contains("without the certificate of CN=second", _log.Lines.Last(), StringComparison.Ordinal);
+        Assert.Contains("without the certificate of CN=second", _log.Lines.Last());
     }
 
     [Theory]
@@ -94,7 +94,7 @@ public sealed class CertificateChecksTests : IDisposable
         IEnumerable<string> faults = CertificateChecks.ForClients(
             TlsCredentials.Read(made.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem(), null), files.Current, Node);
 
-        Assert.Contains(reason, faults.First(), StringComparison.Ordinal);
+        Assert.Contains(reason, faults.First());
     }
 
     [Theory]
@@ -111,7 +111,7 @@ public sealed class CertificateChecksTests : IDisposable
 
         files.Reload();
 
-        Assert.Contains(logged, _log.Lines.Last(), StringComparison.Ordinal);
+        Assert.Contains(logged, _log.Lines.Last());
     }
 
     // OpenSSL 3.0 validates such a chain, but fails every handshake with "ca md too weak".
@@ -124,7 +124,7 @@ public sealed class CertificateChecksTests : IDisposable
         var read = TlsCredentials.Read(made.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem(), File.ReadAllText(_ca.CaFile));
 
         Assert.All([CertificateChecks.ForPeers(read, Node), CertificateChecks.ForClients(read, current: null, Node)],
-            faults => Assert.Contains(faults, fault => fault.Contains("SHA-256", StringComparison.Ordinal)));
+            faults => Assert.Contains(faults, fault => fault.Contains("SHA-256")));
     }
 
     [Fact]
@@ -132,11 +132,11 @@ public sealed class CertificateChecksTests : IDisposable
     {
         TlsPaths paths = _ca.IssueFiles("node", "n1");
         File.WriteAllText(_ca.CaFile, "");
-        Assert.Contains(_ca.CaFile, Error(), StringComparison.Ordinal);
+        Assert.Contains(_ca.CaFile, Error());
 
         using var key = ECDsa.Create();
         File.WriteAllText(paths.Key, key.ExportEncryptedPkcs8PrivateKeyPem("secret", new(PbeEncryptionAlgorithm.Aes128Cbc, HashAlgorithmName.SHA256, 1)));
-        Assert.Contains("remove the password", Error(), StringComparison.Ordinal);
+        Assert.Contains("remove the password", Error());
 
         string Error() => Assert.Throws<SettingsException>(() => new TlsFiles(paths, "test", (_, _) => [], _log)).Message;
     }

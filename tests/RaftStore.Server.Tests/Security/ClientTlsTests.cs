@@ -74,7 +74,7 @@ public sealed class ClientTlsTests : IDisposable
         Task IsRefusedAsync(HttpClient client, string reason) => TestServer.UntilAsync(async () =>
         {
             await Assert.ThrowsAnyAsync<HttpRequestException>(() => client.GetStringAsync("/livez"));
-            return _log.Lines.Any(line => line.Contains(reason, StringComparison.Ordinal));
+            return _log.Lines.Any(line => line.Contains(reason));
         }, $"the log says '{reason}'");
     }
 
@@ -211,7 +211,7 @@ public sealed class ClientTlsTests : IDisposable
 
         Assert.InRange(expiry, DateTime.UtcNow.AddDays(4), DateTime.UtcNow.AddDays(6));
         string metrics = await client.GetStringAsync("/metrics");
-        Assert.Contains($"{{for=\"clients\"}} {new DateTimeOffset(expiry).ToUnixTimeSeconds()}", metrics, StringComparison.Ordinal);
+        Assert.Contains($"{{for=\"clients\"}} {new DateTimeOffset(expiry).ToUnixTimeSeconds()}", metrics);
     }
 
     [Theory]

@@ -51,10 +51,10 @@ public sealed class ExposureTests
         string backup = Encoding.Latin1.GetString(await server.Client.GetByteArrayAsync("/v1/snapshot"));
 
         // The value shows that the search would find plain text.
-        Assert.Contains(Value, backup, StringComparison.Ordinal);
-        Assert.All([Password, token, login], secret => Assert.DoesNotContain(secret, backup, StringComparison.Ordinal));
+        Assert.Contains(Value, backup);
+        Assert.All([Password, token, login], secret => Assert.DoesNotContain(secret, backup));
         Assert.NotEmpty(log.Lines);
-        Assert.All([Password, token, login, Value], secret => Assert.DoesNotContain(secret, string.Join('\n', log.Lines), StringComparison.Ordinal));
+        Assert.All([Password, token, login, Value], secret => Assert.DoesNotContain(secret, string.Join('\n', log.Lines)));
 
         async Task<JsonNode> SendAsync(HttpMethod method, string target, object? body)
         {

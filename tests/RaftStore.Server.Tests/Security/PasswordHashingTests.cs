@@ -65,7 +65,7 @@ public sealed class PasswordHashingTests : IDisposable
 
         Assert.Null(await CheckAsync(Ada, "hers", address: 7));
         Assert.Null(await CheckAsync(Ada with { Secret = "next" }, "next", address: 7));
-        Assert.StartsWith("Refused a login as ada from 10.0.0.7", Assert.Single(_log.Lines), StringComparison.Ordinal);
+        Assert.StartsWith("Refused a login as ada from 10.0.0.7", Assert.Single(_log.Lines));
     }
 
     [Fact]

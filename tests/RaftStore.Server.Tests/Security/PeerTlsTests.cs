@@ -150,7 +150,7 @@ public sealed class PeerTlsTests : IDisposable
             Assert.Equal(sent, two.Received.Select(received => received.Frame.Length));
             Assert.Equal((3, 0), (one.CountEvents("connected"), one.CountEvents("lost")));
 
-            int Accepted() => two.Log.Lines.Count(line => line.Contains(") connected for ", StringComparison.Ordinal));
+            int Accepted() => two.Log.Lines.Count(line => line.Contains(") connected for "));
 
             bool SendSome()
             {

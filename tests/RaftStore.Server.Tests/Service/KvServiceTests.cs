@@ -67,7 +67,7 @@ public sealed class KvServiceTests(OneNode node) : IClassFixture<OneNode>
         ChangeOutcome outcome = await _store.WriteAsync(Call, new PutCommand(Encoding.UTF8.GetBytes(OneNode.Key()), new byte[valueBytes]));
 
         Assert.Equal(ProblemType.ValueTooLarge, outcome.Problem?.Type);
-        Assert.Contains("valueBytesMax", outcome.Problem!.Detail, StringComparison.Ordinal);
+        Assert.Contains("valueBytesMax", outcome.Problem!.Detail);
     }
 
     [Fact]

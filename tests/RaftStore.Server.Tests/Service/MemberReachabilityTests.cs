@@ -37,7 +37,7 @@ public sealed class MemberReachabilityTests
 
         Problem? refused = await new MemberReachability(cluster["n1"]).CheckReplacementAsync(Added, cluster["n1"].Id);
 
-        Assert.Contains("Leave it running", refused!.Detail, StringComparison.Ordinal);
+        Assert.Contains("Leave it running", refused!.Detail);
     }
 
     // Defect: it advised to start the running member with an empty directory.
@@ -50,6 +50,6 @@ public sealed class MemberReachabilityTests
 
         Problem? refused = await new MemberReachability(cluster["n1"]).CheckNewAsync(Added with { Name = "n1", Peer = cluster.PeerAddressOf("n1") });
 
-        Assert.StartsWith("The name n1 is taken", refused!.Detail, StringComparison.Ordinal);
+        Assert.StartsWith("The name n1 is taken", refused!.Detail);
     }
 }

@@ -62,8 +62,7 @@ public sealed class OutcomeMapperTests
         Problem problem = OutcomeMapper.OfRead(reason)!;
 
         Assert.Equal(name, problem.Type.Name);
-        Assert.DoesNotContain("outcome", System.Text.Encoding.UTF8.GetString(ProblemWriter.Format(problem, leader: null, isWrite: false)),
-            StringComparison.Ordinal);
+        Assert.DoesNotContain("outcome", System.Text.Encoding.UTF8.GetString(ProblemWriter.Format(problem, leader: null, isWrite: false)));
     }
 
     [Fact]

@@ -106,8 +106,8 @@ public sealed class PermissionTests : IAsyncLifetime
         said += string.Concat(response.Headers.Concat(response.TrailingHeaders)
             .Where(header => header.Key == "grpc-message").SelectMany(header => header.Value));
         said = Uri.UnescapeDataString(said);
-        return said.Contains("etcdserver: user name is empty", StringComparison.Ordinal) ? 401
-            : said.Contains("etcdserver: permission denied", StringComparison.Ordinal) ? 403 : 0;
+        return said.Contains("etcdserver: user name is empty") ? 401
+            : said.Contains("etcdserver: permission denied") ? 403 : 0;
     }
 
     private async Task<JsonNode> SaveAsync(string target, string body)

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
@@ -66,7 +65,7 @@ internal static class RouteExamples
     private static int _keys;
 
     /// <summary>Whether a route of etcd's API is a stream, which does not end by itself. They have tests of their own.</summary>
-    public static bool IsStream(MappedRoute route) => Array.Exists(Streams, end => route.Path.EndsWith(end, StringComparison.Ordinal));
+    public static bool IsStream(MappedRoute route) => Array.Exists(Streams, end => route.Path.EndsWith(end));
 
     /// <summary>Makes a request for a route.</summary>
     public static HttpRequestMessage Make(Uri address, MappedRoute route, string method)
@@ -80,9 +79,9 @@ internal static class RouteExamples
             return MakeGrpc(address, route.Path, opensKeys ? Find(message => message.Method == route.Path, route.Path).Protobuf : isAboutUser ? [] : [0xFF]);
         }
 
-        bool isEtcd = route.Path.StartsWith("/v3", StringComparison.Ordinal);
-        string target = route.Path.Replace("{member}", "x", StringComparison.Ordinal).Replace("{name}", "x", StringComparison.Ordinal)
-            .Replace("{lease}", "1", StringComparison.Ordinal);
+        bool isEtcd = route.Path.StartsWith("/v3");
+        string target = route.Path.Replace("{member}", "x").Replace("{name}", "x")
+            .Replace("{lease}", "1");
         (target, string body) = !opensKeys ? (isEtcd || isAboutUser || target.Contains('{') ? target : target + "?malformed", isAboutUser ? "{}" : "{")
             : isEtcd ? (target, Messages.TryGetValue(target[target.IndexOf('/', 1)..], out Func<Message>? make) ? make().Json : throw Missing(target))
             : Requests.TryGetValue($"{method} {route.Path}", out (string, string) example) ? example : throw Missing($"{method} {route.Path}");
@@ -114,7 +113,7 @@ internal static class RouteExamples
     private static InvalidOperationException Missing(string what) => new($"{what} opens keys: add an example of a request for it.");
 
     /// <summary>A different key each time, so that nobody waits for a lock that somebody else holds.</summary>
-    private static byte[] NewKey() => Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{Prefix}-{Interlocked.Increment(ref _keys)}"));
+    private static byte[] NewKey() => Encoding.UTF8.GetBytes($"{Prefix}-{Interlocked.Increment(ref _keys)}");
 
     private sealed record Message(string Method, byte[] Protobuf, string Json)
     {

@@ -20,7 +20,7 @@ public sealed class RulesVersionCheckTests
         Dictionary<NodeId, RulesVersion> supported = new() { [Members.Members[0].Id] = Newer, [Members.Members[1].Id] = RulesVersion.Latest };
 
         Assert.Contains($"n2 supports only version {RulesVersion.Latest:D}, and n3 does not respond",
-            UpgradeService.Refusal(Members, supported, Newer)!.Detail, StringComparison.Ordinal);
+            UpgradeService.Refusal(Members, supported, Newer)!.Detail);
     }
 
     [Fact]
@@ -33,6 +33,6 @@ public sealed class RulesVersionCheckTests
         PeerInfo joining = new() { Name = "n4", Stage = NodeStage.Unknown, Incarnation = 1, MaxRulesVersion = RulesVersion.Latest };
 
         Assert.Null(MemberReachability.TooOld(joining, RulesVersion.Latest));
-        Assert.Contains("The build of n4 is too old", MemberReachability.TooOld(joining, Newer)!.Detail, StringComparison.Ordinal);
+        Assert.Contains("The build of n4 is too old", MemberReachability.TooOld(joining, Newer)!.Detail);
     }
 }

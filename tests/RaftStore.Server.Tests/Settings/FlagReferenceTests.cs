@@ -44,7 +44,7 @@ public sealed class FlagReferenceTests
             flag.Range.Length > 0 ? $"Range: {flag.Range}" : null,
             $"Environment: `{SettingSources.EnvironmentName(flag.Name)}`",
         ];
-        string sentences = HelpMarkdown.Inline(flag.Description).Replace(". ", ".\n", StringComparison.Ordinal);
+        string sentences = HelpMarkdown.Inline(flag.Description).Replace(". ", ".\n");
         return $"\n### `{$"--{flag.Name} {flag.Placeholder}".TrimEnd()}`\n\n{HelpWriter.Wrap(sentences, LineWidth)}\n\n"
             + string.Concat(facts.OfType<string>().Select(fact => $"- {fact}\n"));
     }

@@ -226,7 +226,7 @@ public sealed class SettingsLoaderTests : IDisposable
     {
         SettingsException refusal = Assert.Throws<SettingsException>(() => Load(arguments.Split(' ')));
 
-        Assert.Contains(named, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(named, refusal.Message);
         Assert.DoesNotContain('\n', refusal.Message);
     }
 
@@ -235,7 +235,7 @@ public sealed class SettingsLoaderTests : IDisposable
     {
         string cluster = string.Join(',', Enumerable.Range(1, 16).Select(number => $"n{number}=127.0.0.1:{number}"));
 
-        Assert.Contains("16 members", Assert.Throws<SettingsException>(() => Load("--name", "n1", "--cluster", cluster)).Message, StringComparison.Ordinal);
+        Assert.Contains("16 members", Assert.Throws<SettingsException>(() => Load("--name", "n1", "--cluster", cluster)).Message);
     }
 
     [Theory]
@@ -245,7 +245,7 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("RAFTSTORE_INSECURE", "yes", "RAFTSTORE_INSECURE 'yes'")]
     [InlineData("RAFTSTORE_JOIN", "http://x", "RAFTSTORE_JOIN")]
     public void Load_BadEnvironment_IsNamed(string name, string value, string named) =>
-        Assert.Contains(named, Assert.Throws<SettingsException>(() => Load([], new() { [name] = value }, Missing)).Message, StringComparison.Ordinal);
+        Assert.Contains(named, Assert.Throws<SettingsException>(() => Load([], new() { [name] = value }, Missing)).Message);
 
     [Theory]
     [InlineData("""{"hartbeat": "1s"}""", "'hartbeat' in appsettings.json")]
@@ -258,7 +258,7 @@ public sealed class SettingsLoaderTests : IDisposable
     {
         string message = Assert.Throws<SettingsException>(() => Load([], [], Write(content))).Message;
 
-        Assert.Contains(named, message, StringComparison.Ordinal);
+        Assert.Contains(named, message);
         Assert.DoesNotContain('\n', message);
     }
 
@@ -281,12 +281,12 @@ public sealed class SettingsLoaderTests : IDisposable
 
         Assert.All(output.ToString().Split('\n'), line => Assert.True(line.Length <= HelpWriter.MaxWidth, line));
         string help = string.Join(' ', output.ToString().Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries));
-        Assert.Contains("Essential flags: --name <NAME>", help, StringComparison.Ordinal);
+        Assert.Contains("Essential flags: --name <NAME>", help);
         foreach (FlagDefinition flag in FlagSet.All)
         {
-            Assert.Contains("--" + flag.Name + (flag.IsSwitch ? "" : $" <{flag.Placeholder}>"), help, StringComparison.Ordinal);
-            Assert.Contains(flag.Help, help, StringComparison.Ordinal);
-            Assert.True(flag.Help.Contains("Default: ", StringComparison.Ordinal), flag.Name);
+            Assert.Contains("--" + flag.Name + (flag.IsSwitch ? "" : $" <{flag.Placeholder}>"), help);
+            Assert.Contains(flag.Help, help);
+            Assert.True(flag.Help.Contains("Default: "), flag.Name);
         }
     }
 

@@ -44,12 +44,12 @@ internal static class RawHttp
         Dictionary<string, string> headers = new(StringComparer.OrdinalIgnoreCase);
         foreach (string line in lines.Skip(1))
         {
-            int colon = line.IndexOf(':', StringComparison.Ordinal);
+            int colon = line.IndexOf(':');
             headers[line[..colon]] = line[(colon + 1)..].Trim();
         }
 
         byte[] body = bytes[(headEnd + 4)..];
-        int status = int.Parse(lines[0].Split(' ')[1], CultureInfo.InvariantCulture);
+        int status = int.Parse(lines[0].Split(' ')[1]);
         return new RawResponse(status, headers, headers.TryGetValue("Transfer-Encoding", out string? coding) && coding == "chunked" ? Unchunk(body) : body);
     }
 

@@ -75,7 +75,7 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
 
     /// <summary>Waits until the leader has set the quota from its memory. That happens just after the node is ready.</summary>
     public Task HasQuotaAsync() => UntilAsync(
-        async () => !(await Client.GetStringAsync("/v1/cluster/settings")).Contains($":{Kv.KvLimits.Default.EffectiveQuotaBytes},", StringComparison.Ordinal),
+        async () => !(await Client.GetStringAsync("/v1/cluster/settings")).Contains($":{Kv.KvLimits.Default.EffectiveQuotaBytes},"),
         "the quota follows the memory");
 
     /// <summary>Changes one of the cluster's settings.</summary>
@@ -94,6 +94,9 @@ internal sealed class TestServer : WebApplicationFactory<TestServer>
 
     /// <summary>Waits until something holds.</summary>
     public static Task UntilAsync(Func<Task<bool>> condition, string expectation) => Eventually.HoldsAsync(expectation, condition);
+
+    /// <summary>Waits until a condition holds that needs no request.</summary>
+    public static Task UntilAsync(Func<bool> condition, string expectation) => Eventually.HoldsAsync(expectation, condition);
 
     /// <summary>Changes the socket for clients after the server has set it up. Replaces any earlier change.</summary>
     public static void ChangeListenSocket(IWebHostBuilder web, Action<Socket> change) => web.ConfigureServices(services =>

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json.Nodes;
 
 namespace RaftStore.Server.Tests.Support;
@@ -30,7 +29,7 @@ internal sealed class WatchReader : IDisposable
         using HttpRequestMessage request = new(HttpMethod.Get, $"/v1/watch?encoding=utf8&{query}");
         if (lastEventId is { } id)
         {
-            request.Headers.Add("Last-Event-ID", id.ToString(CultureInfo.InvariantCulture));
+            request.Headers.Add("Last-Event-ID", id.ToString());
         }
 
         HttpResponseMessage response = await client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
@@ -57,10 +56,10 @@ internal sealed class WatchReader : IDisposable
             if (line.Length == 0)
             {
                 return new ServerEvent(
-                    fields["event"], long.Parse(fields.GetValueOrDefault("id", "0"), CultureInfo.InvariantCulture), JsonNode.Parse(fields["data"])!.AsObject());
+                    fields["event"], long.Parse(fields.GetValueOrDefault("id", "0")), JsonNode.Parse(fields["data"])!.AsObject());
             }
 
-            fields.Add(line[..line.IndexOf(": ", StringComparison.Ordinal)], line[(line.IndexOf(": ", StringComparison.Ordinal) + 2)..]);
+            fields.Add(line[..line.IndexOf(": ")], line[(line.IndexOf(": ") + 2)..]);
         }
 
         Assert.Empty(fields);

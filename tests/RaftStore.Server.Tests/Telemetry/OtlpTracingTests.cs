@@ -22,7 +22,7 @@ public sealed class OtlpTracingTests
     [InlineData("c:4317", "", "--otlp-endpoint 'c:4317' is not a collector's URL")]
     [InlineData("http://c", "OTEL_EXPORTER_OTLP_PROTOCOL=http/json", "OTEL_EXPORTER_OTLP_PROTOCOL 'http/json' must be grpc or http/protobuf")]
     public void FindCollector_InvalidValue_IsRefusedWithItsSource(string flag, string variables, string expected)
-        => Assert.StartsWith(expected, Assert.Throws<SettingsException>(() => Find(flag, variables)).Message, StringComparison.Ordinal);
+        => Assert.StartsWith(expected, Assert.Throws<SettingsException>(() => Find(flag, variables)).Message);
 
     [Fact]
     public void Start_InvalidEndpointInTheEnvironment_LeavesTracingOff() => Assert.Null(OtlpTracing.Start(
@@ -33,7 +33,7 @@ public sealed class OtlpTracingTests
     {
         RaftStoreServerOptions options = new() { DataDirectory = "unused", Flags = { ["otlp-endpoint"] = "http://c:4317" } };
 
-        Assert.Contains("no effect on an embedded server", Assert.Throws<SettingsException>(options.ToSettings).Message, StringComparison.Ordinal);
+        Assert.Contains("no effect on an embedded server", Assert.Throws<SettingsException>(options.ToSettings).Message);
     }
 
     private static OtlpTracing.CollectorEndpoint? Find(string? flag, string variables)

@@ -82,7 +82,7 @@ public sealed class ServerTelemetryTests(OneNode node) : IClassFixture<OneNode>
             | --- | --- | --- |
 
             """);
-        foreach ((int i, string line) in lines.Index().Where(entry => entry.Item.StartsWith("# HELP ", StringComparison.Ordinal)))
+        foreach ((int i, string line) in lines.Index().Where(entry => entry.Item.StartsWith("# HELP ")))
         {
             string[] help = line.Split(' ', 4);
             page.AppendJoin("", "| `", help[2], "` | ", lines[i + 1].Split(' ')[3], " | ", help[3], " |\n");

@@ -40,7 +40,7 @@ public sealed class DuplicateGuardTests : IDisposable
         Assert.Equal(HandshakeRefusal.Duplicate, Admit(copy, PeerContact.Incoming));
 
         Assert.Equal(new DuplicateProcess("n2", "a:1", named), Assert.Single(_guard.Recent));
-        Assert.Contains($"at a:1 and at {named}", Assert.Single(_log.Lines), StringComparison.Ordinal);
+        Assert.Contains($"at a:1 and at {named}", Assert.Single(_log.Lines));
         Assert.Equal((HandshakeRefusal.None, 0), (Admit(First), _disconnects));
         _time.Advance(TimeSpan.FromHours(1));
         Assert.Empty(_guard.Recent);

@@ -75,8 +75,8 @@ public sealed class PeerAcceptorTests
         using StreamReader reader = new(new NetworkStream(socket));
         string response = reader.ReadToEnd();
 
-        Assert.StartsWith("HTTP/1.1 400 ", response, StringComparison.Ordinal);
-        Assert.Contains("--listen", response, StringComparison.Ordinal);
+        Assert.StartsWith("HTTP/1.1 400 ", response);
+        Assert.Contains("--listen", response);
     }
 
     [Fact]
@@ -227,7 +227,7 @@ public sealed class PeerAcceptorTests
         Eventually.True(() => Has("Cannot reach nobody (id 77, not a known member)"), "so is the failed way back");
         Eventually.True(() => Has("n2 (id 2) connected for Control"), "a member stays a member");
 
-        bool Has(string text) => node.Log.Lines.Any(line => line.Contains(text, StringComparison.Ordinal));
+        bool Has(string text) => node.Log.Lines.Any(line => line.Contains(text));
     }
 
     [Fact]

@@ -68,7 +68,7 @@ public sealed class ProbeClientTests
         PeerProbeResult nobody = await PeerProbeResult.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerCounterCollector()));
 
         Assert.Null(wrong.Node);
-        Assert.Contains("not those of a RaftStore peer", wrong.Error, StringComparison.Ordinal);
+        Assert.Contains("not those of a RaftStore peer", wrong.Error);
         Assert.Null(nobody.Node);
         Assert.NotEmpty(nobody.Error);
     }
@@ -88,6 +88,6 @@ public sealed class ProbeClientTests
         string? judged = MemberReachability.EvaluateNew(found, "n4", instance: 7, new ClusterId(1));
 
         Assert.Equal(reason is null, judged is null);
-        Assert.Contains(reason ?? "", judged ?? "", StringComparison.Ordinal);
+        Assert.Contains(reason ?? "", judged ?? "");
     }
 }

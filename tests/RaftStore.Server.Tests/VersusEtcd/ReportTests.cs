@@ -13,7 +13,7 @@ public sealed class ReportTests : IDisposable
     {
         string page = Write([Puts("RaftStore", 9000), Puts("RaftStore", 100), Puts("RaftStore", 3000), Puts("etcd", 1000), Puts("etcd", 3000)]);
 
-        Assert.Contains("| put | 64 | 3,000 | 2,000 | 1.50 |", page, StringComparison.Ordinal);
+        Assert.Contains("| put | 64 | 3,000 | 2,000 | 1.50 |", page);
     }
 
     [Fact]
@@ -21,8 +21,8 @@ public sealed class ReportTests : IDisposable
     {
         string page = Write([Puts("RaftStore", 3000)]);
 
-        Assert.Contains("| workload | clients | RaftStore ops/s | RaftStore p99 ms | RaftStore CPU µs/op |\n", page, StringComparison.Ordinal);
-        Assert.Contains("| put | 64 | 3,000 | – | – |\n", page, StringComparison.Ordinal);
+        Assert.Contains("| workload | clients | RaftStore ops/s | RaftStore p99 ms | RaftStore CPU µs/op |\n", page);
+        Assert.Contains("| put | 64 | 3,000 | – | – |\n", page);
     }
 
     [Fact]
@@ -34,7 +34,7 @@ public sealed class ReportTests : IDisposable
             new(Scenario.Rate, "etcd", "put", 8000, new() { [Metric.OpsPerSecond] = 4000 }),
         ]);
 
-        Assert.Contains("| 8,000 | 8,000 | 4,000 | 2.00 | 2.00 | – | – |", page, StringComparison.Ordinal);
+        Assert.Contains("| 8,000 | 8,000 | 4,000 | 2.00 | 2.00 | – | – |", page);
     }
 
     [Fact]
@@ -43,8 +43,8 @@ public sealed class ReportTests : IDisposable
         Write(EveryScenario());
         string page = Write([new(Scenario.Empty, "RaftStore", "put", 1, new() { [Metric.Errors] = 7 })], isComplete: false);
 
-        Assert.Contains("The run failed", page, StringComparison.Ordinal);
-        Assert.Contains("RaftStore 7.", page, StringComparison.Ordinal);
+        Assert.Contains("The run failed", page);
+        Assert.Contains("RaftStore 7.", page);
         Assert.Empty(_directory.GetFiles("*.svg"));
     }
 
@@ -57,7 +57,7 @@ public sealed class ReportTests : IDisposable
         Assert.All(linked.Select(Read), svg =>
         {
             Assert.Equal(XName.Get("svg", "http://www.w3.org/2000/svg"), XElement.Parse(svg).Name);
-            Assert.Contains("etcd", svg, StringComparison.Ordinal);
+            Assert.Contains("etcd", svg);
             Assert.InRange(svg.Length, 1, 40_000);
         });
     }
@@ -79,8 +79,8 @@ public sealed class ReportTests : IDisposable
 
         string page = Write([fleet, fleet with { Store = "etcd" }, fleet with { Store = "etcd", Values = [], Failure = "No leader." }], part: Part.Fleet);
 
-        Assert.Contains("| 10,000 | 300 | failed | – |", page, StringComparison.Ordinal);
-        Assert.Contains("**etcd failed** at agents 10,000: No leader.", page, StringComparison.Ordinal);
+        Assert.Contains("| 10,000 | 300 | failed | – |", page);
+        Assert.Contains("**etcd failed** at agents 10,000: No leader.", page);
     }
 
     [Fact]

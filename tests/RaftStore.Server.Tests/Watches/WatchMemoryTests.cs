@@ -74,7 +74,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         await stream.RequestStream.WriteAsync(new WatchRequest { CancelRequest = new() { WatchId = 2 } });
 
         Assert.True((await NextAsync(stream)).Canceled);
-        await TestServer.UntilAsync(() => Task.FromResult(Budget.Streams.UsedBytes == bytes), "the watch is released");
+        await TestServer.UntilAsync(() => Budget.Streams.UsedBytes == bytes, "the watch is released");
         Array.ForEach(all, permit => permit.Dispose());
         Assert.True(await NextAsync(stream) is { WatchId: 0, Events.Count: 1 });
     }
@@ -131,7 +131,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
             share.Add(permit);
         }
 
-        Assert.Contains($"{Budget.Streams.UsedBytes >> 10} KiB (--max-memory)", (await CreateAsync(open, "more")).CancelReason, StringComparison.Ordinal);
+        Assert.Contains($"{Budget.Streams.UsedBytes >> 10} KiB (--max-memory)", (await CreateAsync(open, "more")).CancelReason);
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> more = Own(new EtcdCaller(_server.BaseAddress)).Open(EtcdMethods.Watch);
         Assert.Equal(StatusCode.ResourceExhausted, (await Assert.ThrowsAsync<RpcException>(() => NextAsync(more))).StatusCode);
         await ProblemAssert.IsAsync(ProblemType.Overloaded, await _server.Client.GetAsync("/v1/watch?key=k", HttpCompletionOption.ResponseHeadersRead));
@@ -142,7 +142,7 @@ public sealed class WatchMemoryTests : IAsyncLifetime
         share.ForEach(permit => permit.Dispose());
         Assert.False((await CreateAsync(open, "more")).Canceled);
         open.Dispose();
-        await TestServer.UntilAsync(() => Task.FromResult(Budget.Streams.UsedBytes == 0), "the permits are released");
+        await TestServer.UntilAsync(() => Budget.Streams.UsedBytes == 0, "the permits are released");
     }
 
     private static WatchQuery Only(string key) => new(KeyRange.Only(Bytes(key)));

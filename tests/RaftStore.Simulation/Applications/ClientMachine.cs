@@ -27,7 +27,7 @@ internal sealed class ClientMachine : VirtualTimeProvider
     {
         World = world;
         Number = number;
-        Name = string.Create(CultureInfo.InvariantCulture, $"app{number}");
+        Name = $"app{number}";
         world.Applications.Add(this);
         Random = new RandomStream(world.Seed, Name);
         _runtime = new SimulatedRuntime(Scheduler = new EventScheduler(this), this, new Random(Random.Below(int.MaxValue)), Name);

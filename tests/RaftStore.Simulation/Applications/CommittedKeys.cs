@@ -44,11 +44,11 @@ internal sealed class CommittedKeys
 
     /// <summary>The keys with a prefix at a revision, in order.</summary>
     public IEnumerable<KeyVersion> AllAt(string prefix, long revision) =>
-        _versions.Keys.Where(key => key.StartsWith(prefix, StringComparison.Ordinal)).Select(key => At(key, revision)).OfType<KeyVersion>();
+        _versions.Keys.Where(key => key.StartsWith(prefix)).Select(key => At(key, revision)).OfType<KeyVersion>();
 
     /// <summary>The changes below a prefix in the revisions (<paramref name="after"/>, <paramref name="upTo"/>], in order.</summary>
     public IEnumerable<KeyVersion> Changes(string prefix, long after, long upTo) =>
-        _reference.Changes(after, upTo).Select(change => VersionOf(change.Item)).Where(version => version.Key.StartsWith(prefix, StringComparison.Ordinal));
+        _reference.Changes(after, upTo).Select(change => VersionOf(change.Item)).Where(version => version.Key.StartsWith(prefix));
 
     private static KeyVersion VersionOf(KvItem item) =>
         new(Encoding.UTF8.GetString(item.Key.Span), item.Version == 0 ? null : Encoding.UTF8.GetString(item.Value.Span), item.ModRevision);

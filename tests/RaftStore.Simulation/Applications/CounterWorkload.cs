@@ -17,7 +17,7 @@ internal sealed class CounterWorkload
 
     public CounterWorkload(CommittedKeys keys) => keys.Changed += change =>
     {
-        _committed = change.Key == Key ? long.Parse(change.Value!, CultureInfo.InvariantCulture) : _committed;
+        _committed = change.Key == Key ? long.Parse(change.Value!) : _committed;
         CheckTotal();
     };
 

@@ -34,7 +34,7 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
 
     public async Task RunAsync()
     {
-        Keys.Changed += change => SimAssert.That(!change.Key.StartsWith(Prefix, StringComparison.Ordinal) || _committedValues.Add(change.Value!),
+        Keys.Changed += change => SimAssert.That(!change.Key.StartsWith(Prefix) || _committedValues.Add(change.Value!),
             $"the put {change} takes effect twice");
         Keys.Committed += CheckPromises;
         AuthenticateRequest login = new() { Name = Application.User, Password = ServiceClient.PasswordOf(Application.User) };
@@ -59,14 +59,14 @@ internal sealed class EtcdWorkload(Application app, SimulatedServers servers)
 
     private async Task PutAllAsync()
     {
-        await app.RepeatAsync(maxPauseMs: 200, () => PutAsync(string.Create(CultureInfo.InvariantCulture, $"{Prefix}{app.Random.Below(KeyCount)}")));
+        await app.RepeatAsync(maxPauseMs: 200, () => PutAsync($"{Prefix}{app.Random.Below(KeyCount)}"));
         await PutAsync(_lastKey);
     }
 
     /// <summary>A put has taken effect at the revision of its response. Half of the puts are transactions that compare and swap.</summary>
     private async Task PutAsync(string key)
     {
-        string value = string.Create(CultureInfo.InvariantCulture, $"{app.Machine.Name}.{_values++}");
+        string value = $"{app.Machine.Name}.{_values++}";
         PutRequest put = new() { Key = Bytes(key), Value = Bytes(value) };
         ResponseHeader? header = await TryAsync($"put '{value}'", async () =>
         {

@@ -54,7 +54,7 @@ internal sealed class KeyWorkload
     public Task<long?> PutAsync(string key, PutOptions? options = null) => WriteOnceAsync(options?.Fence, async (value, cancellationToken) =>
         await _app.Client.PutAsync(key, value, options, cancellationToken) is { Applied: true } put ? put.Revision : null);
 
-    public string DrawKey() => string.Create(CultureInfo.InvariantCulture, $"{Prefix}{_app.Random.Below(KeyCount)}");
+    public string DrawKey() => $"{Prefix}{_app.Random.Below(KeyCount)}";
 
     /// <summary>A read returns a state that the key had at some time during the call.</summary>
     private async Task<CallResult<StoreEntry?>> GetAsync(string key)
@@ -100,7 +100,7 @@ internal sealed class KeyWorkload
     /// <summary>Nobody else uses this key, so only a deletion that took effect twice would find nothing.</summary>
     private async Task PutAndDeleteAsync()
     {
-        string key = string.Create(CultureInfo.InvariantCulture, $"{Prefix}{_app.Machine.Name}-{_writes.Count}");
+        string key = $"{Prefix}{_app.Machine.Name}-{_writes.Count}";
         if (await PutAsync(key) is not null
             && await _app.CallAsync($"delete {key}", cancellationToken => _app.Client.DeleteAsync(key, cancellationToken)) is { Value: { } deletion })
         {
@@ -113,7 +113,7 @@ internal sealed class KeyWorkload
     /// <param name="send">Writes a value. Returns the write's revision, or null if its condition failed.</param>
     private async Task<long?> WriteOnceAsync(Fence? fence, Func<string, CancellationToken, Task<long?>> send)
     {
-        string value = string.Create(CultureInfo.InvariantCulture, $"{_app.Machine.Name}.{_writes.Count} {fence?.Token}").Trim();
+        string value = $"{_app.Machine.Name}.{_writes.Count} {fence?.Token}".Trim();
         Write write = _writes[value] = new Write();
         (long? revision, IRaftStoreFailure? failure) = await _app.CallAsync(
             $"put '{value}'", cancellationToken => send(value, cancellationToken), fence is null ? null : RaftStoreErrorCode.FenceFailed);

@@ -83,6 +83,6 @@ internal sealed class LockWorkload
 
     /// <summary>A fenced write takes effect only while its token holds the lock. The token is the end of the value.</summary>
     private void OnChanged(KeyVersion change) => SimAssert.That(
-        change.Key != FencedKey || change.Value!.EndsWith($" {_committedToken}", StringComparison.Ordinal),
+        change.Key != FencedKey || change.Value!.EndsWith($" {_committedToken}"),
         $"the fenced write '{change.Value}' takes effect while the lock has token {_committedToken}");
 }

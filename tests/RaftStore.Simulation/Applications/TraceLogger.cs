@@ -9,7 +9,7 @@ namespace RaftStore.Simulation.Applications;
 internal sealed class TraceLogger(SimulatedWorld world, string program) : ILoggerFactory, ILogger
 {
     // The gRPC library logs every message, and every failed call as an error. The server reports the unexpected ones itself.
-    public ILogger CreateLogger(string categoryName) => categoryName.StartsWith("Grpc.", StringComparison.Ordinal) ? NullLogger.Instance : this;
+    public ILogger CreateLogger(string categoryName) => categoryName.StartsWith("Grpc.") ? NullLogger.Instance : this;
 
     public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
 

@@ -78,7 +78,7 @@ internal sealed class ArchiveInvariants(SimulatedWorld world, SimulatedBucket bu
 
     public void Dispose() => _archive.Dispose();
 
-    private static bool Warns(RestoredStore restored, string text) => restored.Warnings.Any(warning => warning.Contains(text, StringComparison.Ordinal));
+    private static bool Warns(RestoredStore restored, string text) => restored.Warnings.Any(warning => warning.Contains(text));
 
     private long VirtualMsOf(DateTime time) => world.Events.NowMs - (long)(world.TimeOfDay.UtcDateTime - time).TotalMilliseconds;
 

@@ -22,8 +22,8 @@ internal sealed record StoreContent(long Revision, string Keys, string Users)
             view.Table<AuthView>().Accounts.Select(account => (account.Name, account.Secret)));
     }
 
-    private static string Describe(KvItem item) => FormattableString.Invariant(
-        $"{Encoding.ASCII.GetString(item.Key.Span)}={Crc32C.Compute(item.Value.Span):x8}/{item.CreateRevision}/{item.ModRevision}/{item.Version}/{item.Lease}");
+    private static string Describe(KvItem item) =>
+        $"{Encoding.ASCII.GetString(item.Key.Span)}={Crc32C.Compute(item.Value.Span):x8}/{item.CreateRevision}/{item.ModRevision}/{item.Version}/{item.Lease}";
 }
 
 /// <summary>A state that the cluster had, with the true times of the entry that led to it, in virtual milliseconds.</summary>

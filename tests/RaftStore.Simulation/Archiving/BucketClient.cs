@@ -25,7 +25,7 @@ internal sealed class BucketClient(SimulatedWorld world, SimulatedBucket bucket,
     {
         Request(isChange: false);
         string prefix = folder + "/";
-        return bucket.List(path => path.StartsWith(prefix, StringComparison.Ordinal) && IsBetween(path[prefix.Length..], after, before))
+        return bucket.List(path => path.StartsWith(prefix) && IsBetween(path[prefix.Length..], after, before))
             .Select(found => (found.Path[prefix.Length..], found.Bytes));
     }
 

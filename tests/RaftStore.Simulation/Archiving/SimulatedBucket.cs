@@ -42,7 +42,7 @@ internal sealed class SimulatedBucket(SimulatedWorld world)
     /// <summary>True once the manifest was lost, damaged, or replaced by a node that had not read it.</summary>
     public bool HasLostManifest { get; set; }
 
-    public static bool IsManifest(string path) => path.EndsWith("/manifest", StringComparison.Ordinal);
+    public static bool IsManifest(string path) => path.EndsWith("/manifest");
 
     public byte[]? Find(string path) => _objects.GetValueOrDefault(path);
 

@@ -191,7 +191,7 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
             case nameof(BootstrapLog.IdentityWritten):
                 discovery!.Written(this, OnDisk!);
                 break;
-            case nameof(DiscoveryLog.Discovering) when line.EndsWith("starting again", StringComparison.Ordinal):
+            case nameof(DiscoveryLog.Discovering) when line.EndsWith("starting again"):
                 world.Coverage.Hit("bootstrap abandoned before it was done");
                 break;
         }
@@ -268,11 +268,11 @@ internal sealed class BootstrapHost(SimulatedWorld world, MembershipWorkload mem
                 PowerCut();
                 RestartLater();
                 break;
-            case DataDirectoryException when failure.Message.Contains("the cluster refuses to add", StringComparison.Ordinal):
+            case DataDirectoryException when failure.Message.Contains("the cluster refuses to add"):
                 Kill(failure.Message);
                 RestartLater();
                 break;
-            case DataDirectoryException when failure.Message.Contains("must not come back without its data", StringComparison.Ordinal):
+            case DataDirectoryException when failure.Message.Contains("must not come back without its data"):
                 Kill(failure.Message);
                 discovery!.Refused(this);
                 break;

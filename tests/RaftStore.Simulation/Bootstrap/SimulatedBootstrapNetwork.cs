@@ -43,8 +43,8 @@ internal sealed class SimulatedBootstrapNetwork(SimulatedWorld world, SimulatedB
 
     public Task<(HttpStatusCode Status, string Body)> PostAsync(string url, byte[] json, int timeoutMs, CancellationToken cancellationToken)
     {
-        SimulatedMachine? asked = url.StartsWith(LoadBalancerUrl, StringComparison.Ordinal) ? world.DrawRunning(random)
-            : world.Machines.LastOrDefault(machine => machine.IsUp && url.StartsWith(ClientAddressOf(machine), StringComparison.Ordinal));
+        SimulatedMachine? asked = url.StartsWith(LoadBalancerUrl) ? world.DrawRunning(random)
+            : world.Machines.LastOrDefault(machine => machine.IsUp && url.StartsWith(ClientAddressOf(machine)));
         return host.AskToJoinAsync(asked ?? throw new HttpRequestException("the connection was refused"), json);
     }
 

@@ -41,7 +41,7 @@ internal sealed class SimulatedDns(SimulatedWorld world, SimulatedBootstrap boot
     /// <summary>The machine at an address; null if there is none.</summary>
     public SimulatedMachine? Find(string address)
     {
-        if (address.StartsWith(Moved, StringComparison.Ordinal))
+        if (address.StartsWith(Moved))
         {
             address = address[Moved.Length..];
         }
@@ -50,7 +50,7 @@ internal sealed class SimulatedDns(SimulatedWorld world, SimulatedBootstrap boot
     }
 
     /// <summary>True if something other than a node responds at the given address.</summary>
-    public static bool IsForeign(string address) => address.StartsWith(ForeignAddress, StringComparison.Ordinal);
+    public static bool IsForeign(string address) => address.StartsWith(ForeignAddress);
 
     // When DNS is split in two, a replacement machine is in the same half as its predecessor.
     private bool InFirstHalf(SimulatedMachine machine) => new RandomStream(world.Seed, $"half of {machine.Name}").OneIn(2);

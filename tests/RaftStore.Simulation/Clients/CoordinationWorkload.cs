@@ -37,7 +37,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
 
         client.SentUs = world.Events.NowUs;
         client.FencedBefore = _fencedWith;
-        byte[] key = Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"own{number}"));
+        byte[] key = Encoding.ASCII.GetBytes($"own{number}");
         return _random.Below(10) switch
         {
             < 4 => client.Lease == 0 ? Request("grant", new GrantLeaseCommand(0, client.TtlMs = _random.Between(1000, 4000)).Encode())
@@ -89,7 +89,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
             case "fence":
                 TakeFenced(client, result);
                 break;
-            case { } once when once.StartsWith("once", StringComparison.Ordinal):
+            case { } once when once.StartsWith("once"):
                 TakeOnce(once, result);
                 break;
         }
@@ -108,7 +108,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
     {
         if (_once.Count == 0 || _random.OneIn(2))
         {
-            string id = string.Create(CultureInfo.InvariantCulture, $"once{++_ids}");
+            string id = $"once{++_ids}";
             bool ofSession = session != 0 && _random.OneIn(2);
             string onceKey = ofSession ? new SessionKey(session, _ids).ToString() : id;
             long acknowledged = ofSession ? Math.Max(0, _ids - 20) : 0;

@@ -16,7 +16,7 @@ internal sealed class Workload
     private const int MaxKeys = 8;
     private const int ClientsPerMachine = 2;
     private const int GreedyConnections = 10;
-    private static readonly string[] Keys = [.. Enumerable.Range(0, MaxKeys).Select(number => string.Create(CultureInfo.InvariantCulture, $"key{number}"))];
+    private static readonly string[] Keys = [.. Enumerable.Range(0, MaxKeys).Select(number => $"key{number}")];
     private const long MaxThinkUs = 60_000;
 
     private readonly SimulatedWorld _world;
@@ -67,7 +67,7 @@ internal sealed class Workload
         int clients = _world.InitialMembers.Voters.Length * perMachine;
         for (int i = 0; i < clients; i++)
         {
-            _clients.Add(new SimulatedClient(_world, this, i, FormattableString.Invariant($"client {i}")));
+            _clients.Add(new SimulatedClient(_world, this, i, $"client {i}"));
         }
 
         for (int i = 0; _world.Profile.MinSeats > 0 && i < GreedyConnections; i++)
@@ -249,7 +249,7 @@ internal sealed class Workload
 
     // Value lengths vary widely, so that the sizes of batches and snapshots vary too.
     private string NextValue()
-        => string.Create(CultureInfo.InvariantCulture, $"value{++_values}").PadRight(_random.OneIn(20) ? 2000 : 12 + _random.Below(80), '.');
+        => $"value{++_values}".PadRight(_random.OneIn(20) ? 2000 : 12 + _random.Below(80), '.');
 
     /// <summary>The clients that wait for one machine.</summary>
     private sealed class WaitingClients

@@ -189,7 +189,7 @@ internal sealed class NodeProcess : MemberHost, ILogger, IDisposable
         try
         {
             DataDirectoryException refusal = OlderCopyGuard.Refuse(_directory!, _settings, finding);
-            _cluster.OnRefused(Node, finding, hasDiskFailed: refusal.Message.Contains("may not notice", StringComparison.Ordinal));
+            _cluster.OnRefused(Node, finding, hasDiskFailed: refusal.Message.Contains("may not notice"));
             Node.Restart($"exit code 3: {refusal.Message}");
         }
         catch (SimulatedPowerCutException)

@@ -36,7 +36,7 @@ internal sealed class HashFault(SimulatedWorld world)
         }
 
         UInt128 hash = ~UInt128.Parse(report.State.Hash, NumberStyles.HexNumber, CultureInfo.InvariantCulture);
-        StateHash other = report.State with { Hash = hash.ToString("x32", CultureInfo.InvariantCulture) };
+        StateHash other = report.State with { Hash = hash.ToString("x32") };
         PeerFrame altered = StateHashCodec.Encode(new FrameEnvelope(world.Cluster, from, receiver.Id, report.Term), report with { State = other });
         return SimulatedNetwork.Flatten(altered);
     }

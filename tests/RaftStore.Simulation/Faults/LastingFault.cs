@@ -102,7 +102,7 @@ internal sealed class LastingFault(SimulatedWorld world, LargeFrameFault largeFr
         {
             // Random characters hardly compress.
             byte[] value = [.. Enumerable.Range(0, (int)_random.Between(1, mostBytes)).Select(_ => (byte)_random.Between('!', '~'))];
-            string key = FormattableString.Invariant($"lasting{_random.Below(Keys)}");
+            string key = $"lasting{_random.Below(Keys)}";
             int attempts = 0;
             if (!cluster.Retry(MaxRecoveryMs, () => cluster.TryPut(machines[(place + attempts++) % machines.Length], key, value)))
             {

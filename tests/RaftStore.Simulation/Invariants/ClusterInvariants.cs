@@ -283,7 +283,7 @@ internal sealed class ClusterInvariants
         else
         {
             SimAssert.That(_hashes[index] == hash,
-                $"{id} has state hash {view.Hash} at index {index}, but another node had {_hashes[index].ToString("x32", CultureInfo.InvariantCulture)}");
+                $"{id} has state hash {view.Hash} at index {index}, but another node had {_hashes[index].ToString("x32")}");
         }
     }
 

@@ -11,7 +11,7 @@ namespace RaftStore.Simulation.Invariants;
 internal sealed record DiskDamage(string Region, string Kind, string Path, int OffsetBytes)
 {
     /// <summary>The damage, for the trace.</summary>
-    public string Description => string.Create(CultureInfo.InvariantCulture, $"{Kind}, in the {Region} ({Path}, offset {OffsetBytes})");
+    public string Description => $"{Kind}, in the {Region} ({Path}, offset {OffsetBytes})";
 
     private const string Wal = SimulatedMachine.DataPath + "/wal";
     private const string Snapshots = SimulatedMachine.DataPath + "/snapshots";
@@ -67,8 +67,8 @@ internal sealed record DiskDamage(string Region, string Kind, string Path, int O
 
     private static (string Region, string Path, int Offset)? DrawPlace(SimulatedDisk disk, RandomStream random, bool ofSnapshot)
     {
-        string[] segments = [.. disk.ListFiles(Wal).Where(name => name.EndsWith(".wal", StringComparison.Ordinal))];
-        string[] snapshots = [.. disk.ListFiles(Snapshots).Where(name => name.EndsWith(".snap", StringComparison.Ordinal))];
+        string[] segments = [.. disk.ListFiles(Wal).Where(name => name.EndsWith(".wal"))];
+        string[] snapshots = [.. disk.ListFiles(Snapshots).Where(name => name.EndsWith(".snap"))];
         string segment = $"{Wal}/{segments[random.Below(segments.Length)]}";
         return (ofSnapshot ? 5 : random.Below(8)) switch
         {
@@ -103,7 +103,7 @@ internal sealed record DiskDamage(string Region, string Kind, string Path, int O
                 ? 0 : 4096;
             ulong sequence = BinaryPrimitives.ReadUInt64LittleEndian(slots.AsSpan(newest + 32));
             int end = (int)BinaryPrimitives.ReadUInt64LittleEndian(slots.AsSpan(newest + 40));
-            string path = $"{Wal}/{sequence.ToString("x16", CultureInfo.InvariantCulture)}.wal";
+            string path = $"{Wal}/{sequence.ToString("x16")}.wal";
             return disk.FileExists(path) && end > SegmentHeaderBytes + TailBytes ? ("last acknowledged record", path, end - 1 - random.Below(TailBytes)) : null;
         }
     }

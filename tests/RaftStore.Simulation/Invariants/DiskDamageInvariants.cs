@@ -48,8 +48,8 @@ internal sealed class DiskDamageInvariants
         }
         catch (DataDirectoryException refusal)
         {
-            bool isNamed = refusal.Path.StartsWith(SimulatedMachine.DataPath, StringComparison.Ordinal);
-            SimAssert.That(isNamed && refusal.Message.Contains(refusal.Path, StringComparison.Ordinal),
+            bool isNamed = refusal.Path.StartsWith(SimulatedMachine.DataPath);
+            SimAssert.That(isNamed && refusal.Message.Contains(refusal.Path),
                 $"{damage} is refused without naming a file: {refusal.Message}");
             _world.Coverage.Hit($"damaged {damage.Region} refused");
             return;

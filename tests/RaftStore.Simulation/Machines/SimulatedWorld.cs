@@ -125,12 +125,12 @@ internal sealed class SimulatedWorld
     public SimulatedMachine? Leader =>
         _machines.Where(machine => machine.Replica?.Core.IsEstablishedLeader == true).MaxBy(machine => machine.Replica!.Core.Term);
 
-    public static string NameOf(int number) => string.Create(CultureInfo.InvariantCulture, $"n{number}");
+    public static string NameOf(int number) => $"n{number}";
 
     /// <summary>Maps a number to one of the run's zones, round-robin; empty in a run without zones.</summary>
-    public string ZoneOf(int number) => Profile.Zones == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $"z{number % Profile.Zones}");
+    public string ZoneOf(int number) => Profile.Zones == 0 ? "" : $"z{number % Profile.Zones}";
 
-    public static string AddressOf(int number) => string.Create(CultureInfo.InvariantCulture, $"machine-{number}:1");
+    public static string AddressOf(int number) => $"machine-{number}:1";
 
     /// <summary>The machine with the given member id; null if no machine ever had that id.</summary>
     public SimulatedMachine? Machine(NodeId id) => _byId.GetValueOrDefault(id);

@@ -58,7 +58,7 @@ internal sealed class ModelQuotas(ModelKeyspace keys)
 
     private static (long Bytes, long Keys) UsageOf(string prefix, Dictionary<string, int> sizes)
     {
-        int[] under = [.. sizes.Where(size => size.Key.StartsWith(prefix, StringComparison.Ordinal)).Select(size => size.Value)];
+        int[] under = [.. sizes.Where(size => size.Key.StartsWith(prefix)).Select(size => size.Value)];
         return (under.Sum(), under.Length);
     }
 

@@ -52,7 +52,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
         return Apply(command);
     }
 
-    private static byte[] ClaimKeyOf(long lease) => Encoding.ASCII.GetBytes(FormattableString.Invariant($"{LockName}/{lease:x}"));
+    private static byte[] ClaimKeyOf(long lease) => Encoding.ASCII.GetBytes($"{LockName}/{lease:x}");
 
     private static bool IsClaim(KvItem item) => item.Lease != 0 && item.Key.Span.SequenceEqual(ClaimKeyOf(item.Lease));
 

@@ -73,7 +73,7 @@ internal sealed class DeploymentScenario(SimulatedWorld world)
     {
         if (_cluster.Nodes[_random.Below(_cluster.Nodes.Count)].Process is { Replica: { } replica } process)
         {
-            byte[] key = Encoding.ASCII.GetBytes(FormattableString.Invariant($"key-{++_writes}"));
+            byte[] key = Encoding.ASCII.GetBytes($"key-{++_writes}");
             int earlierCount = Rules.AcknowledgedCount;
             process.Start(async () =>
             {

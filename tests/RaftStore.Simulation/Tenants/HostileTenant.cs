@@ -28,10 +28,10 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
     private int _requestsLeft = 2_500;
     private long _bytesLeft = 5 << 20;
 
-    public ServiceClient Client { get; } = new(context, FormattableString.Invariant($"tenant{number}"), address: 10 + number) { Connections = 8 };
+    public ServiceClient Client { get; } = new(context, $"tenant{number}", address: 10 + number) { Connections = 8 };
 
     /// <summary>The prefixes of the tenant's role. Most of its keys are under the first, and only that has a quota.</summary>
-    public string[] Prefixes { get; } = [.. "tuv".Select(letter => FormattableString.Invariant($"{letter}{number}/"))];
+    public string[] Prefixes { get; } = [.. "tuv".Select(letter => $"{letter}{number}/")];
 
     public string Prefix => Prefixes[0];
 
@@ -59,7 +59,7 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
 
     private static byte[] Bytes(string text) => Encoding.ASCII.GetBytes(text);
 
-    private string KeyOf(int key, int prefix = 0) => FormattableString.Invariant($"{Prefixes[prefix]}{key:D4}");
+    private string KeyOf(int key, int prefix = 0) => $"{Prefixes[prefix]}{key:D4}";
 
     /// <summary>A number from 1 to the maximum. Each order of magnitude is about equally likely, and so is the maximum.</summary>
     private int DrawSize(int most) => _random.OneIn(3) ? most : (int)_random.Between(1, Math.Max(1, most >> _random.Below(1 + int.Log2(most))));
@@ -165,7 +165,7 @@ internal sealed class HostileTenant(ClientContext context, LeaseClients victims,
             : (await Client.ListChangesAsync("", moment, DrawSize(1000))).Value?.Revisions.SelectMany(revision => revision.Changes, (_, change) => change.Key);
         foreach (string key in context.Profile.HasAccounts ? (shown ?? []).Select(bytes => Encoding.ASCII.GetString(bytes)) : [])
         {
-            SimAssert.That(Prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal)), $"the history shows {key} to {Client.User}");
+            SimAssert.That(Prefixes.Any(prefix => key.StartsWith(prefix)), $"the history shows {key} to {Client.User}");
         }
     });
 

@@ -42,7 +42,7 @@ internal sealed class KeyClient(ClientContext context, ServiceClient client, Cli
         (long sentMs, long sentAt) = (context.NowMs, history.Now());
 
         // Some values are too long for a watch to take without a permit.
-        string value = FormattableString.Invariant($"value {++_values} of {number}").PadRight(_random.OneIn(20) ? 3000 : 0, '.');
+        string value = $"value {++_values} of {number}".PadRight(_random.OneIn(20) ? 3000 : 0, '.');
         SimulatedRequest request = isDelete ? SimulatedRequest.Delete(key) : SimulatedRequest.Put(key, value);
         (KvResult result, Problem? problem) = await (isDelete
             ? client.WriteAsync((host, call) => host.Store.WriteAsync(call, new DeleteCommand(Encoding.ASCII.GetBytes(key))))

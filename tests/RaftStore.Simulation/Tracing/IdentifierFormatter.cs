@@ -16,17 +16,17 @@ internal static class IdentifierFormatter
         string name = $" {Split(setting)} ";
         foreach ((string unitName, string unit) in Units)
         {
-            int place = name.IndexOf($" {unitName} ", StringComparison.Ordinal);
+            int place = name.IndexOf($" {unitName} ");
             if (place >= 0)
             {
                 string start = name[1..place];
                 string end = name[(place + unitName.Length + 1)..].TrimEnd();
-                string number = value.ToString(CultureInfo.InvariantCulture) + unit;
+                string number = value.ToString() + unit;
                 return end == " max" ? $"{start} up to {number}" : $"{start} {number}{end}";
             }
         }
 
-        return string.Create(CultureInfo.InvariantCulture, $"{name.Trim()} {value}");
+        return $"{name.Trim()} {value}";
     }
 
     /// <summary><c>NameShowsHalves</c> becomes "name shows halves".</summary>

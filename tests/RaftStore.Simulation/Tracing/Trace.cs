@@ -21,7 +21,7 @@ public sealed class Trace
     }
 
     /// <summary>The hash of everything recorded so far, as 16 hexadecimal digits.</summary>
-    public string Hash => _hash.ToString("x16", CultureInfo.InvariantCulture);
+    public string Hash => _hash.ToString("x16");
 
     /// <summary>The last lines of the trace.</summary>
     public IReadOnlyCollection<string> LastLines => _lines;
@@ -45,7 +45,7 @@ public sealed class Trace
             Note(letter);
         }
 
-        string timed = string.Create(CultureInfo.InvariantCulture, $"{_events.NowUs / 1000.0,10:F3} ms  {line}");
+        string timed = $"{_events.NowUs / 1000.0,10:F3} ms  {line}";
         _listener?.Invoke(timed);
         _lines.Enqueue(timed);
         if (_lines.Count > MaxLines)

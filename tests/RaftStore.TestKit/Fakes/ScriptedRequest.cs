@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
 
@@ -24,11 +23,11 @@ public sealed record ScriptedRequest(string Method, string Target, IReadOnlyDict
         var headers = new Dictionary<string, string>(StringComparer.OrdinalIgnoreCase);
         foreach (string line in lines.Skip(1))
         {
-            int colon = line.IndexOf(':', StringComparison.Ordinal);
+            int colon = line.IndexOf(':');
             headers[line[..colon]] = line[(colon + 1)..].Trim();
         }
 
-        int length = headers.TryGetValue("Content-Length", out string? text) ? int.Parse(text, CultureInfo.InvariantCulture) : 0;
+        int length = headers.TryGetValue("Content-Length", out string? text) ? int.Parse(text) : 0;
         int end = headEnd + 4 + length;
         if (all.Length < end)
         {

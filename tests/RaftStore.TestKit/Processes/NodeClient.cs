@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
@@ -130,10 +129,10 @@ public sealed class NodeClient : IDisposable
             return new NodeResponse(Outcome.NotApplied, status, -1, 0, null, body);
         }
 
-        long revision = long.Parse(response.Headers.GetValues("RaftStore-Revision").Single(), CultureInfo.InvariantCulture);
+        long revision = long.Parse(response.Headers.GetValues("RaftStore-Revision").Single());
         return response.StatusCode == HttpStatusCode.NotFound
             ? new NodeResponse(Outcome.Done, status, revision, 0, null, body)
-            : new NodeResponse(Outcome.Done, status, revision, long.Parse(response.Headers.ETag!.Tag.Trim('"'), CultureInfo.InvariantCulture), body, body);
+            : new NodeResponse(Outcome.Done, status, revision, long.Parse(response.Headers.ETag!.Tag.Trim('"')), body, body);
     }
 
     private async Task<bool> IsOkAsync(string path)

@@ -32,7 +32,7 @@ public sealed class RealEtcd : IDisposable
         {
             try
             {
-                return (await http.GetStringAsync(etcd.Address + "/health")).Contains("true", StringComparison.Ordinal);
+                return (await http.GetStringAsync(etcd.Address + "/health")).Contains("true");
             }
             catch (HttpRequestException)
             {

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 
@@ -11,7 +10,7 @@ public sealed class RedisServer : IDisposable
     private readonly Process _process;
 
     private RedisServer() => _process = Process.Start(new ProcessStartInfo("redis-server",
-        ["--bind", "127.0.0.1", "--port", Port.ToString(CultureInfo.InvariantCulture), "--save", "", "--logfile", "/dev/null", "--dir", Path.GetTempPath()]))!;
+        ["--bind", "127.0.0.1", "--port", Port.ToString(), "--save", "", "--logfile", "/dev/null", "--dir", Path.GetTempPath()]))!;
 
     public int Port { get; } = Ports.Next();
 

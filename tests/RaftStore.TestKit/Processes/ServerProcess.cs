@@ -54,7 +54,7 @@ public sealed class ServerProcess : IRunningProgram
     }
 
     public Task PrintsAsync(string text) =>
-        Eventually.HoldsAsync($"'{text}' is printed", () => Task.FromResult(Output.Contains(text, StringComparison.Ordinal)), () => Output);
+        Eventually.HoldsAsync($"'{text}' is printed", () => Output.Contains(text), () => Output);
 
     public void Signal(int signal) => Signals.Send(_process.Id, signal);
 

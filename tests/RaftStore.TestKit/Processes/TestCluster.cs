@@ -256,7 +256,7 @@ public sealed class TestCluster : IDisposable
     }
 
     /// <summary>Whether a membership change failed only because of an election, or because a voter responded late.</summary>
-    private static bool IsTransient(int status, string body) => status is 503 or 504 || body.Contains("too few voters would respond", StringComparison.Ordinal);
+    private static bool IsTransient(int status, string body) => status is 503 or 504 || body.Contains("too few voters would respond");
 
     private static string Tail(string output) => output.Length <= 6000 ? output : string.Concat("…", output.AsSpan(output.Length - 6000));
 }

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.TestKit.Processes;
 
 /// <summary>One node of a cluster. Its name, ports and data directory stay the same over several runs.</summary>
@@ -38,9 +36,9 @@ public sealed class TestNode : IDisposable
     /// <summary>The <c>raftstore.dll</c> of its next start; null for the build beside these tests.</summary>
     public string? DllPath { get; set; }
 
-    public string ClientAddress => string.Create(CultureInfo.InvariantCulture, $"{Scheme}://127.0.0.1:{ClientPort}");
+    public string ClientAddress => $"{Scheme}://127.0.0.1:{ClientPort}";
 
-    public string PeerAddress => string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{PeerPort}");
+    public string PeerAddress => $"127.0.0.1:{PeerPort}";
 
     public bool IsRunning => _server is { HasExited: false };
 

@@ -61,7 +61,8 @@ internal sealed class EtcdElectionService(NodeService node, KvService store, Wat
         {
             LeaderResponse found = await ReadLeaderAsync(call, request.Name);
             long revision = found.Header!.Revision;
-            KeyValue? leader = found.Kv ?? await WaitForCandidateAsync(call, request.Name, revision);
+            KeyValue? leader = found.Kv;
+            leader ??= await WaitForCandidateAsync(call, request.Name, revision);
             if (leader is null)
             {
                 continue;

@@ -17,7 +17,11 @@ internal sealed class EtcdEndpoints(
     /// <summary>Registers gRPC and the classes that implement etcd's services.</summary>
     public static void AddServices(IServiceCollection services)
     {
-        services.AddGrpc(grpc => (grpc.MaxReceiveMessageSize, grpc.IgnoreUnknownServices) = (HardLimits.MaxValueBytes + MessageOverheadBytes, true));
+        services.AddGrpc(grpc =>
+        {
+            grpc.MaxReceiveMessageSize = HardLimits.MaxValueBytes + MessageOverheadBytes;
+            grpc.IgnoreUnknownServices = true;
+        });
         services.AddOptions<GrpcServiceOptions>()
             .PostConfigure<KvService, MessageMemoryLimiter>((grpc, store, memory) => grpc.CompressionProviders = [new BoundedGzip(store, memory)]);
         services.AddSingleton<IErrorFormat, EtcdErrorFormat>().AddSingleton<EtcdInterceptor>().AddSingleton<JsonGateway>().AddSingleton<EtcdMethodMapper>()

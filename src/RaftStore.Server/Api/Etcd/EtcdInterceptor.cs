@@ -58,8 +58,13 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
         }
 
         await responding.SuppressThrowing();
-        throw node.Stopping.IsCancellationRequested ? EtcdErrors.Stopped()
-            : call.Cancelled.IsCancellationRequested ? new OperationCanceledException() : EtcdErrors.NoLeader();
+        if (node.Stopping.IsCancellationRequested)
+        {
+            throw EtcdErrors.Stopped();
+        }
+
+        call.Cancelled.ThrowIfCancellationRequested();
+        throw EtcdErrors.NoLeader();
     }
 
     private static bool WantsLeader(HttpContext context) =>

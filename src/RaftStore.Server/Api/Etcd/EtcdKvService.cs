@@ -96,9 +96,20 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     public async Task<DeleteRangeResponse> DeleteRangeAsync(EtcdCall call, DeleteRangeRequest request)
     {
         KeyRange range = EtcdMessages.ToRange(request.Key, request.RangeEnd);
-        ChangeOutcome outcome = request.RangeEnd.IsEmpty
-            ? await store.WriteAsync(call.Service, new DeleteCommand(request.Key.Span, wantsPrevious: request.PrevKv))
-            : request.PrevKv ? await store.DeleteWithPreviousAsync(call.Service, range) : await store.WriteAsync(call.Service, new DeleteRangeCommand(range));
+        ChangeOutcome outcome;
+        if (request.RangeEnd.IsEmpty)
+        {
+            outcome = await store.WriteAsync(call.Service, new DeleteCommand(request.Key.Span, wantsPrevious: request.PrevKv));
+        }
+        else if (request.PrevKv)
+        {
+            outcome = await store.DeleteWithPreviousAsync(call.Service, range);
+        }
+        else
+        {
+            outcome = await store.WriteAsync(call.Service, new DeleteRangeCommand(range));
+        }
+
         return await RespondAsync(call, outcome, hasWritten: true, async () =>
             await EtcdTxnService.ToDeleteResponseAsync(call, outcome.Result, outcome.Reader, store) with { Header = node.HeaderAt(outcome.Result.Revision) });
     }
@@ -134,7 +145,12 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
             throw EtcdErrors.LeaseProvided();
         }
 
-        return request.IgnoreLease ? LeaseBinding.Kept : request.Lease == 0 ? LeaseBinding.None : LeaseBinding.Of(request.Lease);
+        if (request.IgnoreLease)
+        {
+            return LeaseBinding.Kept;
+        }
+
+        return request.Lease == 0 ? LeaseBinding.None : LeaseBinding.Of(request.Lease);
     }
 
     /// <summary>The response to a query, without its header.</summary>

@@ -66,12 +66,36 @@ internal sealed record KeyQuery(string Purpose, Parameter[] Rows)
     {
         bool hasPrefix = Prefix.IsIn(target);
         bool hasBound = Start.IsIn(target) || End.IsIn(target);
-        return (hasPrefix || hasBound) && (target.HasKey || Key.IsIn(target)) ? "Give either a key or a range ('prefix', or 'start' and 'end'), not both."
-            : hasPrefix && hasBound ? "Give either 'prefix', or 'start' and 'end', not both."
-            : Ttl.IsIn(target) && Lease.IsIn(target) ? "Give either 'ttl' or 'lease', not both: a lease has its own time to live."
-            : Revision.IsIn(target) && AtMoment.IsIn(target) ? "Give either 'revision' or 'at', not both."
-            : CountOnly.IsSet(target) && Cursor.IsIn(target) ? "'count_only' counts the whole range, so it cannot be combined with 'cursor'."
-            : MaxStaleness.IsIn(target) && !IsStale(target) ? "'max_staleness' needs consistency=stale, because a linearizable read is never stale."
-            : null;
+        if ((hasPrefix || hasBound) && (target.HasKey || Key.IsIn(target)))
+        {
+            return "Give either a key or a range ('prefix', or 'start' and 'end'), not both.";
+        }
+
+        if (hasPrefix && hasBound)
+        {
+            return "Give either 'prefix', or 'start' and 'end', not both.";
+        }
+
+        if (Ttl.IsIn(target) && Lease.IsIn(target))
+        {
+            return "Give either 'ttl' or 'lease', not both: a lease has its own time to live.";
+        }
+
+        if (Revision.IsIn(target) && AtMoment.IsIn(target))
+        {
+            return "Give either 'revision' or 'at', not both.";
+        }
+
+        if (CountOnly.IsSet(target) && Cursor.IsIn(target))
+        {
+            return "'count_only' counts the whole range, so it cannot be combined with 'cursor'.";
+        }
+
+        if (MaxStaleness.IsIn(target) && !IsStale(target))
+        {
+            return "'max_staleness' needs consistency=stale, because a linearizable read is never stale.";
+        }
+
+        return null;
     }
 }

@@ -73,8 +73,12 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
             return null;
         }
 
-        return context.CheckSendBuffer()
-            ?? await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, revision, digest));
+        if (context.CheckSendBuffer() is { } unread)
+        {
+            return unread;
+        }
+
+        return await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, revision, digest));
     }
 
     private static void WriteCount(HttpResponse response, long revision, long count) => FixedLengthBody.Write(

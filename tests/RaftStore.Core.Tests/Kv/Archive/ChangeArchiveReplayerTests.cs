@@ -74,7 +74,7 @@ public sealed class ChangeArchiveReplayerTests
 
         FormatException refusal = Assert.Throws<FormatException>(() => Reader(Archive(1)));
 
-        Assert.Contains(advice, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(advice, refusal.Message);
     }
 
     // Defect: the replay stopped at the first list that was written after the time.
@@ -261,7 +261,7 @@ public sealed class ChangeArchiveReplayerTests
 
         FormatException refusal = Assert.Throws<FormatException>(() => Restore(SnapshotBytes.Write(other.Current), [Archive(2)]));
 
-        Assert.Contains(finding, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(finding, refusal.Message);
     }
 
     [Fact]
@@ -273,10 +273,10 @@ public sealed class ChangeArchiveReplayerTests
         string hex = Convert.ToHexString(Archive(1));
 
         Assert.StartsWith("52534B5643484753" + "0A0000000B000000" + "0100000000000000" + "0200000000000000" + "0200000000000000" + "43420F0000000000"
-            + "0100000000000000" + "0100000000000000" + "010000000C000000" + "01000000", hex, StringComparison.Ordinal);
+            + "0100000000000000" + "0100000000000000" + "010000000C000000" + "01000000", hex);
         Assert.EndsWith("EA03000020000000" + "0000000000000000" + "0100000000000000" + "0000000000000000" + "0000000000000000" + "E903000000000000"
             + "0200000000000000" + "43420F0000000000" + "0100000000000000" + "0700000000000000" + "0100000001000000"
-            + "8813000000000000" + "0000000000000000" + "0000000000000000" + "6B76", hex, StringComparison.Ordinal);
+            + "8813000000000000" + "0000000000000000" + "0000000000000000" + "6B76", hex);
     }
 
     [Fact]

@@ -51,7 +51,7 @@ internal sealed class NaiveHistory
     ];
 
     internal IEnumerable<NaiveChange> ChangesBetween(string prefix, long older, long newer) => _revisions[((int)older + 1)..((int)newer + 1)]
-        .SelectMany(revision => revision.Changes).Where(change => change.Key.StartsWith(prefix, StringComparison.Ordinal));
+        .SelectMany(revision => revision.Changes).Where(change => change.Key.StartsWith(prefix));
 
     /// <summary>What a revert writes if it runs at a revision.</summary>
     internal (string Key, NaiveItem? Item)[] PlanRevert(string prefix, long to, long at) =>

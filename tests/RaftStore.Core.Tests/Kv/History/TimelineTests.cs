@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Kv.Commands;
 using RaftStore.Kv.History;
 using RaftStore.Kv.Reads;
@@ -142,7 +141,7 @@ public sealed class TimelineTests
         foreach (string word in story.Split(' '))
         {
             string verb = string.Concat(word.TakeWhile(char.IsAsciiLetter));
-            long amountMs = double.TryParse(word.AsSpan(verb.Length), CultureInfo.InvariantCulture, out double seconds) ? (long)(seconds * 1000) : 0;
+            long amountMs = double.TryParse(word.AsSpan(verb.Length), out double seconds) ? (long)(seconds * 1000) : 0;
             long? idleMs = verb == "leader" ? 0 : verb == "peer" ? _nowMs - _lastEntryMs : null;
             _lastEntryMs = idleMs is null ? _lastEntryMs : _nowMs;
             switch (verb)

@@ -120,7 +120,7 @@ public sealed class VersionStoreTests : IDisposable
         Assert.Throws<RevisionCompactedException>(() => Scan(KeyRange.From(default), new ChangeId(3, -1), isReverse: false));
     }
 
-    private static string KeyOf(int number) => FormattableString.Invariant($"k{number:D6}");
+    private static string KeyOf(int number) => $"k{number:D6}";
 
     private static byte[] Encode(string text) => Encoding.ASCII.GetBytes(text);
 

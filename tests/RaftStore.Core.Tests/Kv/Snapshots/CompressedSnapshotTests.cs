@@ -21,7 +21,7 @@ public sealed class CompressedSnapshotTests
         string hex = Convert.ToHexString(WriteCompressed(OneValue()));
 
         // The length with bit 30, and the ordinal.
-        Assert.EndsWith("10000040" + "00000000" + GoldenValue, hex, StringComparison.Ordinal);
+        Assert.EndsWith("10000040" + "00000000" + GoldenValue, hex);
     }
 
     [Fact]

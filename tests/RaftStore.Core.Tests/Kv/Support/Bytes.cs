@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.State;
@@ -22,7 +21,7 @@ internal static class Bytes
 
     internal static string Text(ReadOnlyMemory<byte> bytes) => Encoding.UTF8.GetString(bytes.Span);
 
-    internal static byte[] Numbered(string prefix, int number) => Of(prefix + number.ToString("D6", CultureInfo.InvariantCulture));
+    internal static byte[] Numbered(string prefix, int number) => Of(prefix + number.ToString("D6"));
 
     internal static KeyRange Range(string start, string? end) => Range(Of(start), end is null ? null : Of(end));
 
@@ -48,8 +47,7 @@ internal static class Bytes
     }
 
     /// <summary>An item as text, to compare two items by content.</summary>
-    internal static string Describe(KvItem item) => string.Create(
-        CultureInfo.InvariantCulture,
+    internal static string Describe(KvItem item) =>
         $"{Convert.ToHexString(item.Key.Span)}={Convert.ToHexString(item.Value.Span)} c{item.CreateRevision} m{item.ModRevision} v{item.Version} "
-            + $"l{item.Lease}");
+            + $"l{item.Lease}";
 }

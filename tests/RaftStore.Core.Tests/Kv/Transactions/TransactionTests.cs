@@ -256,17 +256,16 @@ public sealed class TransactionTests
     [Fact]
     public void Keys_ChangedTwice_AreRefusedBeforeProposing()
     {
-        Assert.Contains("'a' twice", Problem(branch => { branch.Put(new("a"u8, "1"u8)); branch.Put(new("a"u8, "2"u8)); }), StringComparison.Ordinal);
-        Assert.Contains("'a' twice", Problem(branch => { branch.Put(new("a"u8, "1"u8)); branch.Delete(new DeleteCommand("a"u8)); }), StringComparison.Ordinal);
-        Assert.Contains("'b' twice", Problem(branch => { branch.Delete(new DeleteRangeCommand(Bytes.Range("a", "c"))); branch.Put(new("b"u8, "2"u8)); }),
-            StringComparison.Ordinal);
+        Assert.Contains("'a' twice", Problem(branch => { branch.Put(new("a"u8, "1"u8)); branch.Put(new("a"u8, "2"u8)); }));
+        Assert.Contains("'a' twice", Problem(branch => { branch.Put(new("a"u8, "1"u8)); branch.Delete(new DeleteCommand("a"u8)); }));
+        Assert.Contains("'b' twice", Problem(branch => { branch.Delete(new DeleteRangeCommand(Bytes.Range("a", "c"))); branch.Put(new("b"u8, "2"u8)); }));
         Assert.Contains("'b' twice", Problem(branch =>
         {
             KvOperations nested = new();
             nested.Put(new("b"u8, "1"u8));
             branch.Transact(new KvTransaction([], new KvOperations(), nested));
             branch.Put(new("b"u8, "1"u8));
-        }), StringComparison.Ordinal);
+        }));
 
         Assert.Null(Problem(branch => { branch.Delete(new DeleteCommand("a"u8)); branch.Delete(new DeleteRangeCommand(Bytes.Range("a", "c"))); }));
         Assert.Null(Problem(branch =>

@@ -91,7 +91,7 @@ public sealed class BootstrapProtocolTests
         Rounds(world, 10);
 
         Assert.All(world.Machines, machine => Assert.Null(machine.Disk));
-        Assert.Contains(expected, world["n1"].Report, StringComparison.Ordinal);
+        Assert.Contains(expected, world["n1"].Report);
 
         world.Crash(world["n2"], writeReachedDisk: false);
         world.Start(world["n2"], world.InitialMembers);
@@ -111,7 +111,7 @@ public sealed class BootstrapProtocolTests
         nonMember.Receive(world["n1"].Protocol!.ResponseTo(nonMember.StatusFor("n1")), nowMs: 1);
         nonMember.Receive(world["n1"].Protocol!.ResponseTo(nonMember.StatusFor("n1")), nowMs: 2);
 
-        Assert.Contains("n4 lists n4=host4:7500, which n1 does not list", nonMember.Describe(nowMs: 2), StringComparison.Ordinal);
+        Assert.Contains("n4 lists n4=host4:7500, which n1 does not list", nonMember.Describe(nowMs: 2));
         Assert.Equal(BootstrapAction.Wait, nonMember.Next().Action);
     }
 
@@ -125,9 +125,9 @@ public sealed class BootstrapProtocolTests
         Rounds(world, 3);
 
         Assert.Null(world["n2"].Disk);
-        Assert.Contains("is empty", world["n2"].StopReason, StringComparison.Ordinal);
-        Assert.Contains($"cluster {cluster} already has a member named n2", world["n2"].StopReason, StringComparison.Ordinal);
-        Assert.Contains("kvctl member replace", world["n2"].StopReason, StringComparison.Ordinal);
+        Assert.Contains("is empty", world["n2"].StopReason);
+        Assert.Contains($"cluster {cluster} already has a member named n2", world["n2"].StopReason);
+        Assert.Contains("kvctl member replace", world["n2"].StopReason);
     }
 
     [Fact]
@@ -142,8 +142,7 @@ public sealed class BootstrapProtocolTests
         Rounds(world, 3);
 
         Assert.Equal(unfinished, world["n3"].Disk);
-        Assert.Contains($"belongs to cluster {unfinished.Cluster}, which was never formed, but the formed cluster {formed}", world["n3"].StopReason,
-            StringComparison.Ordinal);
+        Assert.Contains($"belongs to cluster {unfinished.Cluster}, which was never formed, but the formed cluster {formed}", world["n3"].StopReason);
     }
 
     [Fact]
@@ -185,7 +184,7 @@ public sealed class BootstrapProtocolTests
         }
 
         Assert.Equal(BootstrapAction.Wait, newcomer.Next().Action);
-        Assert.Contains("belongs to the formed cluster", newcomer.Describe(nowMs: 3), StringComparison.Ordinal);
+        Assert.Contains("belongs to the formed cluster", newcomer.Describe(nowMs: 3));
     }
 
     [Fact]

@@ -36,7 +36,7 @@ public sealed class PeerDiscoveryTests
         world.Run(steps: 500, node => world.Names);
 
         Assert.All(world.Nodes, node => Assert.Equal(DiscoveryAction.Wait, node.Last!.Action));
-        Assert.StartsWith("found 2 of 3: n1 (n1:1), n2 (n2:1)", world.Nodes[0].Last!.Detail, StringComparison.Ordinal);
+        Assert.StartsWith("found 2 of 3: n1 (n1:1), n2 (n2:1)", world.Nodes[0].Last!.Detail);
     }
 
     [Fact]
@@ -47,7 +47,7 @@ public sealed class PeerDiscoveryTests
         world.Run(steps: 1000, node => [.. world.Names, "n9"]);
 
         Assert.All(world.Nodes, node => Assert.Equal(DiscoveryAction.Wait, node.Last!.Action));
-        Assert.Contains("n9:1 does not respond", world.Nodes[0].Last!.Detail, StringComparison.Ordinal);
+        Assert.Contains("n9:1 does not respond", world.Nodes[0].Last!.Detail);
     }
 
     [Fact]
@@ -72,7 +72,7 @@ public sealed class PeerDiscoveryTests
             new ProbeResult("n2:1", InfoOf("n2", NodeStage.Formed) with { Cluster = new ClusterId(8) }, ""));
 
         Assert.Equal(DiscoveryAction.Wait, step.Action);
-        Assert.Contains("different clusters", step.Detail, StringComparison.Ordinal);
+        Assert.Contains("different clusters", step.Detail);
     }
 
     [Theory]
@@ -92,7 +92,7 @@ public sealed class PeerDiscoveryTests
         step = Round(discovery, responses);
 
         Assert.Equal(DiscoveryAction.Wait, step.Action);
-        Assert.Contains(said, step.Detail, StringComparison.Ordinal);
+        Assert.Contains(said, step.Detail);
     }
 
     // Its bootstrap cannot end at once, and by then DNS no longer lists the members.
@@ -110,7 +110,7 @@ public sealed class PeerDiscoveryTests
         Assert.Contains("n5:1", discovery.AddressesToProbe(["n2:1"]));
         DiscoveryStep step = discovery.CompleteRound([second, new ProbeResult("n5:1", null, "no response in time")], ["n2:1"], "", 0);
         Assert.Equal(DiscoveryAction.Wait, step.Action);
-        Assert.StartsWith("found 2 of 2: n1 (n1:1), n2 (n2:1); n5:1 does not respond", step.Detail, StringComparison.Ordinal);
+        Assert.StartsWith("found 2 of 2: n1 (n1:1), n2 (n2:1); n5:1 does not respond", step.Detail);
 
         discovery.AddressesToProbe(["n2:1"]);
         Assert.Equal(DiscoveryAction.Join, discovery.CompleteRound([second, member], ["n2:1"], "", 0).Action);
@@ -124,7 +124,7 @@ public sealed class PeerDiscoveryTests
         DiscoveryStep step = Round(discovery, new ProbeResult("n2:1", InfoOf("n2", NodeStage.Discovering), ""));
 
         Assert.Equal(DiscoveryAction.Wait, step.Action);
-        Assert.Contains("only joins", step.Detail, StringComparison.Ordinal);
+        Assert.Contains("only joins", step.Detail);
         Assert.Null(discovery.RespondToProbe("n2", "n2:1", 0).Choice);
     }
 

@@ -18,7 +18,7 @@ public sealed class FrameDecoderTests
 
         string? error = FrameSamples.Decoder.TryDecode(FrameSamples.From, PeerChannel.Control, frame, out Message? message);
 
-        Assert.Contains("malformed", error, StringComparison.Ordinal);
+        Assert.Contains("malformed", error);
         Assert.Null(message);
     }
 
@@ -93,7 +93,7 @@ public sealed class FrameDecoderTests
 
         ForwardRequest request = Assert.IsType<ForwardRequest>(Decode(frame));
 
-        Assert.EndsWith("797A" + "01000000" + "0AF7651916CD43DD8448EB211C80319C" + "B7AD6B7169203331", Convert.ToHexString(frame), StringComparison.Ordinal);
+        Assert.EndsWith("797A" + "01000000" + "0AF7651916CD43DD8448EB211C80319C" + "B7AD6B7169203331", Convert.ToHexString(frame));
         Assert.Equal(new(1001, Span), Assert.Single(request.Traces!));
         Assert.Equal(3, request.CommandBytes);
     }
@@ -256,8 +256,7 @@ public sealed class FrameDecoderTests
     {
         AppendEntries append = new(FrameSamples.From, FrameSamples.To, FrameSamples.Term, new EntryId(5, 6), [FrameSamples.Batch(7, 6, "a")], 4);
 
-        Assert.Contains("cannot follow", ErrorOf(FrameSamples.Bytes(MessageEncoder.Encode(FrameSamples.Cluster, append, out _)), PeerChannel.Bulk),
-            StringComparison.Ordinal);
+        Assert.Contains("cannot follow", ErrorOf(FrameSamples.Bytes(MessageEncoder.Encode(FrameSamples.Cluster, append, out _)), PeerChannel.Bulk));
     }
 
     [Fact]

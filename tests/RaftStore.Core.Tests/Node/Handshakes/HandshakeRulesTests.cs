@@ -60,7 +60,7 @@ public sealed class HandshakeRulesTests
         Assert.NotEmpty(response.Reason);
         Assert.Equal(0ul, response.ClusterId);
         HandshakeException e = Assert.Throws<HandshakeException>(() => HandshakeRules.CheckResponse(response, request));
-        Assert.Contains(response.Reason, e.Message, StringComparison.Ordinal);
+        Assert.Contains(response.Reason, e.Message);
     }
 
     // It may have been added by entries that this node does not have yet. A sender that knows the cluster's id and this node's id is probably a member.

@@ -23,7 +23,7 @@ public sealed class ZoneFailureToleranceTests
     [Fact]
     public void Describe_VoterDown_NamesTheZonesThatAreNeededNow() => Assert.EndsWith(
         "(a, b, c). Right now it does not survive the loss of zone b, because the leader cannot reach n1.",
-        ZoneFailureTolerance.Of(Parse("a a b b c")).Describe(id => id.Value != 1), StringComparison.Ordinal);
+        ZoneFailureTolerance.Of(Parse("a a b b c")).Describe(id => id.Value != 1));
 
     [Fact]
     public void Survives_JointConfiguration_NeedsBothMajorities()

@@ -84,6 +84,6 @@ public sealed class NodeRecoveryTests
         DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(() => NodeRecovery.LoadSnapshot(snapshots, snapshots.Latest!));
 
         Assert.Equal("data/snapshots/000000000000002a-0000000000000003.snap", refusal.Path);
-        Assert.StartsWith(refusal.Path, refusal.Message, StringComparison.Ordinal);
+        Assert.StartsWith(refusal.Path, refusal.Message);
     }
 }

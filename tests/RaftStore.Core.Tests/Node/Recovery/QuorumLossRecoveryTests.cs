@@ -105,7 +105,7 @@ public sealed class QuorumLossRecoveryTests
         Assert.Throws<DataDirectoryException>(() => QuorumLossRecovery.Read(disk, directory));
     }
 
-    private static string[] Contents(MemoryFileSystem disk) => [.. disk.Paths.Where(path => !path.EndsWith("LOCK", StringComparison.Ordinal)).Select(path =>
+    private static string[] Contents(MemoryFileSystem disk) => [.. disk.Paths.Where(path => !path.EndsWith("LOCK")).Select(path =>
     {
         using IFile file = disk.Open(path, FileOpenMode.Read);
         byte[] bytes = new byte[file.LengthBytes];

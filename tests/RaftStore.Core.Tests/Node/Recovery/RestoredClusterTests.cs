@@ -83,7 +83,7 @@ public sealed class RestoredClusterTests
         DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(
             () => RestoredCluster.Create(ClusterId.None, "r2", "127.0.0.1:7500", (3, 4), unixTimeMs: 0)!.Write(disk, Path, Store(3), term: 1));
 
-        Assert.Contains("r1", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("r1", refusal.Message);
         Assert.NotEqual(ClusterId.None, plan.Cluster);
     }
 
@@ -95,7 +95,7 @@ public sealed class RestoredClusterTests
         ClusterId[] ids = [source, .. Enumerable.Range(0, 2).Select(_ => RestoredCluster.Create(source, "r1", "127.0.0.1:7500", (3, 4), 0)!.Cluster)];
 
         Assert.Distinct(ids);
-        Assert.All(ids, id => Assert.StartsWith("99ae2a20", id.ToString(), StringComparison.Ordinal));
+        Assert.All(ids, id => Assert.StartsWith("99ae2a20", id.ToString()));
     }
 
     private static KvStore Store(int writes)

@@ -354,7 +354,7 @@ public sealed class NodeLimitsTests
         FrameEnvelope envelope = new(TestCluster.ClusterId, peer, leader.Id, leader.Replica.Status.Term);
         byte[] frame = Codec.FrameSamples.Bytes(ForwardCodec.Encode(envelope, [command]));
 
-        Assert.Contains("cannot be applied", leader.Replica.Receive(peer, PeerChannel.Bulk, frame), StringComparison.Ordinal);
+        Assert.Contains("cannot be applied", leader.Replica.Receive(peer, PeerChannel.Bulk, frame));
         cluster.Run(300);
 
         Assert.Equal(lastIndex, leader.Replica.Status.CommitIndex);

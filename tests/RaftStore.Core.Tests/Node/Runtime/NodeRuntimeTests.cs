@@ -43,7 +43,7 @@ public sealed class NodeRuntimeTests
 
         await Task.WhenAll(Enumerable.Range(0, 24).Select(client => Task.Run(() => RunClientAsync(client)))).WaitAsync(Limit);
 
-        Assert.DoesNotContain(threads.Keys, name => name.StartsWith("raftstore-", StringComparison.Ordinal));
+        Assert.DoesNotContain(threads.Keys, name => name.StartsWith("raftstore-"));
         Assert.All(cluster.Machines, machine => Assert.Empty(machine.Failures));
         Assert.Equal((24 * 50) + 1, cluster.Machines.Max(machine => machine.Replica.View!.Revision));
     }

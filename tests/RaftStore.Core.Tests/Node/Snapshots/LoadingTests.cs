@@ -88,7 +88,7 @@ public sealed class LoadingTests
     public void SnapshotFile_DamagedAfterItsCheck_StopsTheNode()
     {
         Loading(out TestNode behind);
-        string path = behind.Disk.Paths.Single(path => path.EndsWith(".snap", StringComparison.Ordinal));
+        string path = behind.Disk.Paths.Single(path => path.EndsWith(".snap"));
         using (IFile file = behind.Disk.Open(path, FileOpenMode.ReadWrite))
         {
             file.Write(file.LengthBytes / 2, new byte[4096]);

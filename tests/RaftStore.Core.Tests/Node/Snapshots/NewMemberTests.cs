@@ -77,7 +77,7 @@ public sealed class NewMemberTests
         cluster.RunUntil(() => empty.Replica.Counters.SnapshotsRefused > 1, "it is refused twice");
 
         Assert.Equal(0, empty.Replica.View!.AppliedIndex);
-        Assert.DoesNotContain(empty.Disk.Paths, other => other.EndsWith(".snap", StringComparison.Ordinal));
+        Assert.DoesNotContain(empty.Disk.Paths, other => other.EndsWith(".snap"));
         Tampering.Overwrite(cluster.Leader.Disk, path, intact);
         AssertCatchesUp(cluster, empty);
     }
@@ -102,7 +102,7 @@ public sealed class NewMemberTests
         Assert.Equal(isWriteWaiting ? 0 : 1, empty.Replica.Counters.SnapshotsInstalled);
     }
 
-    private static string SnapshotOf(TestNode node) => Assert.Single(node.Disk.Paths, path => path.EndsWith(".snap", StringComparison.Ordinal));
+    private static string SnapshotOf(TestNode node) => Assert.Single(node.Disk.Paths, path => path.EndsWith(".snap"));
 
     private static void AssertCatchesUp(TestCluster cluster, TestNode node)
     {

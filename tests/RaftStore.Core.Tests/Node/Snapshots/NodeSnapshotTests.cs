@@ -19,7 +19,7 @@ public sealed class NodeSnapshotTests
         Assert.True(node.Replica.Counters.SnapshotsTaken >= 1);
         Assert.True(node.Status.SnapshotIndex > 0);
         Assert.True(node.Log.LogBytes < 300 << 10, $"{node.Log.LogBytes} bytes of log are left");
-        Assert.Single(node.Disk.Paths, path => path.Contains("snapshots/", StringComparison.Ordinal));
+        Assert.Single(node.Disk.Paths, path => path.Contains("snapshots/"));
     }
 
     [Fact]
@@ -302,7 +302,7 @@ public sealed class NodeSnapshotTests
         node.IsWorkerStalled = false;
         cluster.Run(1000);
         Assert.Equal(0, node.Replica.Counters.SnapshotsTaken);
-        Assert.DoesNotContain(node.Disk.Paths, path => path.EndsWith(".snap", StringComparison.Ordinal));
+        Assert.DoesNotContain(node.Disk.Paths, path => path.EndsWith(".snap"));
 
         node.Disk.CapacityBytes = long.MaxValue;
         cluster.RunUntil(() => node.Replica.Counters.SnapshotsTaken == 1, "a snapshot");
@@ -317,7 +317,7 @@ public sealed class NodeSnapshotTests
         Tampering.FlipBit(node);
 
         Assert.Throws<KvInvariantException>(() => Fill(cluster, node, 100, prefix: "more"));
-        Assert.DoesNotContain(node.Disk.Paths, path => path.EndsWith(".snap", StringComparison.Ordinal));
+        Assert.DoesNotContain(node.Disk.Paths, path => path.EndsWith(".snap"));
 
         node.Kill();
         node.Start();
@@ -336,13 +336,13 @@ public sealed class NodeSnapshotTests
         cluster.Filter = (_, _, _, frame) => frame[12] != 11;
         cluster.Heal();
         cluster.Run(100);
-        string path = Assert.Single(leader.Disk.Paths, path => path.EndsWith(".snap", StringComparison.Ordinal));
+        string path = Assert.Single(leader.Disk.Paths, path => path.EndsWith(".snap"));
         byte[] whole = Tampering.FlipBitOfSnapshot(leader.Disk, path);
 
         cluster.Filter = null;
         cluster.RunUntil(() => behind.Replica.Counters.SnapshotsRefused > 1, "what is sent is refused, and asked for again");
         Assert.Equal((before, leader.Id), (behind.Status.AppliedIndex, behind.Status.RefusedSnapshot!.Sender));
-        Assert.DoesNotContain(behind.Disk.Paths, path => path.EndsWith(".snap", StringComparison.Ordinal));
+        Assert.DoesNotContain(behind.Disk.Paths, path => path.EndsWith(".snap"));
 
         // A start finds nothing that it could not load.
         behind.Kill();
@@ -361,7 +361,7 @@ public sealed class NodeSnapshotTests
         TestNode leader = cluster.Leader;
         cluster.Filter = (_, _, _, frame) => frame[12] != 11;
         cluster.Heal();
-        string path = Assert.Single(leader.Disk.Paths, path => path.EndsWith(".snap", StringComparison.Ordinal));
+        string path = Assert.Single(leader.Disk.Paths, path => path.EndsWith(".snap"));
         Tampering.FlipBitAt(leader.Disk, path, 10_000);
 
         cluster.Filter = null;
@@ -369,8 +369,8 @@ public sealed class NodeSnapshotTests
 
         Assert.Equal(leader.Replica.View!.Hash, behind.Replica.View!.Hash);
         Assert.True(behind.Replica.Counters.SnapshotsRefused > 0);
-        Assert.Contains(path, leader.Status.DamagedSnapshot!.Reason, StringComparison.Ordinal);
-        Assert.Single(leader.Disk.Paths, other => other.EndsWith(".snap", StringComparison.Ordinal));
+        Assert.Contains(path, leader.Status.DamagedSnapshot!.Reason);
+        Assert.Single(leader.Disk.Paths, other => other.EndsWith(".snap"));
 
         // A damaged one would be refused.
         leader.Kill();

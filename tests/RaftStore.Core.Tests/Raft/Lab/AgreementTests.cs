@@ -173,7 +173,7 @@ public sealed class AgreementTests
         cluster.Agree("all", 5);
         cluster.RunUntil(() => cluster.HaveConverged(53), 5000);
         Assert.InRange(cluster.MessagesSent - sent, 1, 400);
-        Assert.DoesNotContain(cluster[1].Commands, command => command.StartsWith("minority", StringComparison.Ordinal));
+        Assert.DoesNotContain(cluster[1].Commands, command => command.StartsWith("minority"));
     }
 
     [Fact]

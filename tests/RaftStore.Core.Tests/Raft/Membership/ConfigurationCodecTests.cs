@@ -79,8 +79,8 @@ public sealed class ConfigurationCodecTests
         EntryBatch unreadable = EntryBatch.Seal(new EntryId(1, 1), 0, EntryKind.Configuration, [payload[1..]]);
 
         Assert.Null(EntryBatch.TryDecode(two.Bytes, out string? alone));
-        Assert.Contains("alone", alone, StringComparison.Ordinal);
+        Assert.Contains("alone", alone);
         Assert.Null(EntryBatch.TryDecode(unreadable.Bytes, out string? unread));
-        Assert.Contains("cannot read", unread, StringComparison.Ordinal);
+        Assert.Contains("cannot read", unread);
     }
 }

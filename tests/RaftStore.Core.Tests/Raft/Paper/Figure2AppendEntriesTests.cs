@@ -154,7 +154,7 @@ public sealed class Figure2AppendEntriesTests
 
         LostEntriesException lost = Assert.Throws<LostEntriesException>(() => node.Raft.Step(new Heartbeat(IdOf(2), IdOf(1), 1, 2, 0, -1, 0, 99)));
 
-        Assert.Contains("to entry 2, but the log ends at entry 1", lost.Message, StringComparison.Ordinal);
+        Assert.Contains("to entry 2, but the log ends at entry 1", lost.Message);
         Assert.Equal(1, node.Raft.CommitIndex);
     }
 

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Raft.Core;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;
@@ -30,13 +29,13 @@ internal sealed class ScenarioNode(NodeId id, Configuration configuration, Actio
         foreach (string setting in settings)
         {
             string value = setting[(setting.IndexOf('=') + 1)..];
-            if (setting.StartsWith("terms=", StringComparison.Ordinal))
+            if (setting.StartsWith("terms="))
             {
-                Disk.Preload(Driver.Batches(1, [.. value.Split(',').Select(term => long.Parse(term, CultureInfo.InvariantCulture))]));
+                Disk.Preload(Driver.Batches(1, [.. value.Split(',').Select(term => long.Parse(term))]));
             }
             else
             {
-                Disk.HardState = new HardState(long.Parse(value, CultureInfo.InvariantCulture), NodeId.None);
+                Disk.HardState = new HardState(long.Parse(value), NodeId.None);
             }
         }
 

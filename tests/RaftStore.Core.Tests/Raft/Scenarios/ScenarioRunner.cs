@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using RaftStore.Raft.Core;
 using RaftStore.Raft.Log;
@@ -69,7 +68,7 @@ internal sealed class ScenarioRunner
         switch (words[0])
         {
             case "nodes":
-                Found(int.Parse(words[1], CultureInfo.InvariantCulture), words[2..]);
+                Found(int.Parse(words[1]), words[2..]);
                 break;
             case "disk":
                 _nodes[Id(words[1])].Preload(words[2..]);
@@ -182,7 +181,7 @@ internal sealed class ScenarioRunner
             case "add":
                 RaftNode asked = _nodes[Id(words[1])].Raft!;
                 string name = $"n{asked.Configuration.NextId}";
-                string? replaced = words.FirstOrDefault(word => word.StartsWith("replaces=", StringComparison.Ordinal));
+                string? replaced = words.FirstOrDefault(word => word.StartsWith("replaces="));
                 NodeId replaces = replaced is null ? NodeId.None : new NodeId(Id(replaced[9..]));
                 Change(words[1], new LearnerAddition(name, $"{name}:1", "", words.Contains("promote"), replaces, Instance: 1));
                 break;
@@ -214,14 +213,14 @@ internal sealed class ScenarioRunner
         Take(_nodes[Id(node)]);
     }
 
-    private static uint Id(string word) => uint.Parse(word, CultureInfo.InvariantCulture);
+    private static uint Id(string word) => uint.Parse(word);
 
-    private static long Number(string word) => long.Parse(word, CultureInfo.InvariantCulture);
+    private static long Number(string word) => long.Parse(word);
 
     private void Found(int size, string[] settings)
     {
         long Setting(string name, long otherwise)
-            => settings.FirstOrDefault(setting => setting.StartsWith(name + "=", StringComparison.Ordinal)) is { } found
+            => settings.FirstOrDefault(setting => setting.StartsWith(name + "=")) is { } found
                 ? Number(found[(name.Length + 1)..]) : otherwise;
 
         _options = new RaftOptions

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Globalization;
 using RaftStore.Simulation.Faults;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Network;
@@ -61,8 +60,8 @@ public sealed class SimulatedBootstrapTests
 
         Assert.Null(Simulator.Run(1, profile, RunWithoutFaults, trace.Add).Failure);
 
-        string bootstrapped = Assert.Single(trace, line => line.Contains(" is bootstrapped by n1, n2, n3, out of 3 ", StringComparison.Ordinal));
-        Assert.InRange(double.Parse(bootstrapped.AsSpan(0, 10), CultureInfo.InvariantCulture), 0, 5_000);
+        string bootstrapped = Assert.Single(trace, line => line.Contains(" is bootstrapped by n1, n2, n3, out of 3 "));
+        Assert.InRange(double.Parse(bootstrapped.AsSpan(0, 10)), 0, 5_000);
     }
 
     private static void RunWithoutFaults(SimulatedWorld world) => new ClusterScenario(world).Run(faultyMs: 0);

@@ -36,7 +36,7 @@ public sealed class DurableStateReaderTests
         Assert.Equal("100/1", Outcome(reader));
         int refused = 0;
         int tried = 0;
-        foreach (string path in _disk.ListFiles(WalPath).Select(name => $"{WalPath}/{name}").Where(path => path.EndsWith(".wal", StringComparison.Ordinal)))
+        foreach (string path in _disk.ListFiles(WalPath).Select(name => $"{WalPath}/{name}").Where(path => path.EndsWith(".wal")))
         {
             int filledBytes = ReadAll(path).AsSpan().LastIndexOfAnyExcept((byte)0) + 1;
             for (int offset = 0; offset < filledBytes; offset += offset < 4096 ? 40 : 1000)

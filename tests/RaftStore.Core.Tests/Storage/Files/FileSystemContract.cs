@@ -99,7 +99,7 @@ public abstract class FileSystemContract : IDisposable
         using WriteAheadLog reopened = WriteAheadLog.Open(
             _files, _root + "/wal", new ClusterId(1), LogDriver.Small, new EntryId(batches - 1, 1), out RecoveredLog recovered);
         Assert.Equal("[40..40]/1", LogDriver.Describe(recovered.Batches));
-        Assert.InRange(_files.ListFiles(_root + "/wal").Count(name => name.EndsWith(".wal", StringComparison.Ordinal)), 1, 5);
+        Assert.InRange(_files.ListFiles(_root + "/wal").Count(name => name.EndsWith(".wal")), 1, 5);
     }
 
     [Fact]
@@ -233,6 +233,6 @@ public abstract class FileSystemContract : IDisposable
     {
         StorageIoException failure = Assert.Throws<StorageIoException>(action);
         Assert.Equal((operation, path, errno), (failure.Operation, failure.Path, failure.Errno));
-        Assert.Contains(path, failure.Message, StringComparison.Ordinal);
+        Assert.Contains(path, failure.Message);
     }
 }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Simulation.Disk;
 using RaftStore.Simulation.Time;
 using RaftStore.Storage.Files;
@@ -87,7 +86,7 @@ internal sealed class ScriptedDisk : SimulatedDisk
 
     internal override void BeforeOperation(string name, string path, long offsetBytes, int lengthBytes)
     {
-        Journal.Add(offsetBytes < 0 ? $"{name} {path}" : string.Create(CultureInfo.InvariantCulture, $"{name} {path} {offsetBytes}+{lengthBytes}"));
+        Journal.Add(offsetBytes < 0 ? $"{name} {path}" : $"{name} {path} {offsetBytes}+{lengthBytes}");
         if (Journal.Count >= _crashAt)
         {
             throw new CrashException();

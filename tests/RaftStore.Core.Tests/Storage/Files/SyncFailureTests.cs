@@ -37,7 +37,7 @@ public sealed class SyncFailureTests : IDisposable
                 string output = await RunAsync($"inject=fdatasync:error={error}:when={number}");
                 int acknowledged = Acknowledged(output, out hasFailed);
                 Assert.True(hasFailed, $"fdatasync {number} failed with {error}, and nobody noticed:\n{output}");
-                Assert.Contains("fdatasync", output, StringComparison.Ordinal);
+                Assert.Contains("fdatasync", output);
 
                 // The page cache still has the written data, so a restart may find one batch more than was acknowledged, but never fewer. Once it has
                 // repaired the log, its findings are durable, although no later sync writes what the failed one left.
@@ -64,7 +64,7 @@ public sealed class SyncFailureTests : IDisposable
             string output = await RunAsync($"inject=fsync:error=EIO:when={number}");
             Assert.Equal(0, Acknowledged(output, out bool hasFailed));
             Assert.True(hasFailed, output);
-            Assert.Contains("fsync of", output, StringComparison.Ordinal);
+            Assert.Contains("fsync of", output);
         }
     }
 
@@ -81,8 +81,8 @@ public sealed class SyncFailureTests : IDisposable
     private static int Acknowledged(string output, out bool hasFailed)
     {
         string[] lines = output.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
-        hasFailed = lines.Any(line => line.StartsWith("failed: ", StringComparison.Ordinal));
-        return lines.Count(line => line.StartsWith("durable ", StringComparison.Ordinal));
+        hasFailed = lines.Any(line => line.StartsWith("failed: "));
+        return lines.Count(line => line.StartsWith("durable "));
     }
 
     private async Task<string> RunAsync(string injection)
@@ -93,7 +93,7 @@ public sealed class SyncFailureTests : IDisposable
         ProgramResult ran = await ProgramResult.RunAsync("strace",
             ["-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync,fsync", .. trace, "dotnet", probe, "sync-probe", _directory + "/wal"]);
         Assert.True(ran.Code is 0 or 4, $"exit code {ran.Code}: {ran.Printed}");
-        Assert.Equal(ran.Code == 4, ran.Printed.Contains("failed: ", StringComparison.Ordinal));
+        Assert.Equal(ran.Code == 4, ran.Printed.Contains("failed: "));
         return ran.Printed;
     }
 

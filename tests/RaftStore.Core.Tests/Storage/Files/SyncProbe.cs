@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Raft;
 using RaftStore.Raft.State;
 using RaftStore.Storage.Files;
@@ -28,7 +27,7 @@ internal static class SyncProbe
             {
                 log.Append(new PersistRequest { Token = new PersistToken(index), Batches = [LogDriver.Batch(index, 1)] });
                 log.Sync();
-                Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"durable {index}"));
+                Console.WriteLine($"durable {index}");
             }
 
             return 0;

@@ -54,7 +54,7 @@ public sealed class SnapshotDamageTests
         using SnapshotFileReader backup = SnapshotFileReader.OpenBackup(disk.Open(path, FileOpenMode.Read), path);
 
         Assert.Equal(3, backup.ReadBlock().Length);
-        Assert.Contains("whole file", Assert.Throws<DataDirectoryException>(() => backup.ReadBlock()).Message, StringComparison.Ordinal);
+        Assert.Contains("whole file", Assert.Throws<DataDirectoryException>(() => backup.ReadBlock()).Message);
     }
 
     [Fact]
@@ -96,19 +96,18 @@ public sealed class SnapshotDamageTests
     {
         ScriptedDisk disk = Holding(42, [1, 2, 3], out SnapshotFile file);
         string path = $"{Dir}/{file.FileName}";
-        Assert.Contains("belongs to cluster", Assert.Throws<DataDirectoryException>(() => SnapshotStore.Open(disk, Dir, new ClusterId(1))).Message,
-            StringComparison.Ordinal);
+        Assert.Contains("belongs to cluster", Assert.Throws<DataDirectoryException>(() => SnapshotStore.Open(disk, Dir, new ClusterId(1))).Message);
 
         ScriptedDisk renamed = disk.Clone();
         renamed.Rename(path, $"{Dir}/{SnapshotFormat.NameOf(new EntryId(43, 2))}");
-        Assert.Contains("its name says otherwise", Assert.Throws<DataDirectoryException>(() => Open(renamed)).Message, StringComparison.Ordinal);
+        Assert.Contains("its name says otherwise", Assert.Throws<DataDirectoryException>(() => Open(renamed)).Message);
 
         byte[] content = disk.Content(path);
         int headerBytes = content[8];
         content[4] = 3;
         System.Buffers.Binary.BinaryPrimitives.WriteUInt32LittleEndian(content.AsSpan(headerBytes - 4), Crc32C.Compute(content.AsSpan(0, headerBytes - 4)));
         disk.SetContent(path, content);
-        Assert.Contains("format 3", Assert.Throws<DataDirectoryException>(() => Open(disk)).Message, StringComparison.Ordinal);
+        Assert.Contains("format 3", Assert.Throws<DataDirectoryException>(() => Open(disk)).Message);
     }
 
     [Fact]
@@ -275,7 +274,7 @@ public sealed class SnapshotDamageTests
         byte[] found = SnapshotStoreTests.Read(store, store.Latest!);
         Assert.Equal(store.Latest!.Metadata.LastIncluded.Index == 20 ? fresh : old, found);
         Assert.True(!committed || store.Latest.Metadata.LastIncluded.Index == 20);
-        Assert.DoesNotContain(disk.ListFiles(Dir), name => name.EndsWith(".tmp", StringComparison.Ordinal) && name != "received.tmp");
+        Assert.DoesNotContain(disk.ListFiles(Dir), name => name.EndsWith(".tmp") && name != "received.tmp");
     }
 
     [Fact]

@@ -108,12 +108,12 @@ public sealed class SnapshotReceivingTests
         int unsynced = 0, syncs = 0;
         foreach (string line in disk.Journal)
         {
-            if (line.StartsWith("pwrite", StringComparison.Ordinal))
+            if (line.StartsWith("pwrite"))
             {
                 unsynced += int.Parse(line[(line.LastIndexOf('+') + 1)..], System.Globalization.CultureInfo.InvariantCulture);
                 Assert.InRange(unsynced, 0, PeriodicSyncWriter.MaxUnsyncedBytes);
             }
-            else if (line.StartsWith("fdatasync", StringComparison.Ordinal))
+            else if (line.StartsWith("fdatasync"))
             {
                 unsynced = 0;
                 syncs++;

@@ -46,7 +46,7 @@ public sealed class FailedSyncTests
                 if (Record.Exception(
                     () => LogTailRewriter.MakeDurable(driver.Disk, LogDriver.Directory, durable.Value.Position, scanned.End, scanned.Chain)) is { } refusal)
                 {
-                    Assert.Contains("Start this node again", Assert.IsType<StorageIoException>(refusal).Message, StringComparison.Ordinal);
+                    Assert.Contains("Start this node again", Assert.IsType<StorageIoException>(refusal).Message);
                     dropped++;
                 }
             }

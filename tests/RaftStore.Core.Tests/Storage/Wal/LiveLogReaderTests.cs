@@ -19,7 +19,7 @@ public sealed class LiveLogReaderTests
         Assert.Equal(new EntryId(30, 1), reader.Last);
 
         // Unreported damage shows that the damaged part is not read again.
-        string first = driver.Disk.Paths.First(path => path.EndsWith(".wal", StringComparison.Ordinal));
+        string first = driver.Disk.Paths.First(path => path.EndsWith(".wal"));
         byte[] content = driver.Disk.Content(first);
         content[200] ^= 1;
         driver.Disk.SetContent(first, content);

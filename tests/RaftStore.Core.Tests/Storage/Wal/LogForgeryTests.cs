@@ -70,7 +70,7 @@ public sealed class LogForgeryTests
         driver.Disk.SetContent($"wal/{name}", Seals.Slots(content));
         DataDirectoryException refusal = Refused(driver);
         Assert.Equal($"wal/{name}", refusal.Path);
-        Assert.Contains(why, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(why, refusal.Message);
     }
 
     [Theory]
@@ -136,7 +136,7 @@ public sealed class LogForgeryTests
         LogDriver driver = Begun();
         Forge(driver.Disk, header => header with { Kind = (RecordKind)kind }, BatchBytes(2, 2));
 
-        Assert.Contains("does not know", Refused(driver).Message, StringComparison.Ordinal);
+        Assert.Contains("does not know", Refused(driver).Message);
     }
 
     [Fact]
@@ -186,7 +186,7 @@ public sealed class LogForgeryTests
             Assert.Equal(0, driver.Recovered.TornBytes);
         }
 
-        Assert.Contains(driver.Disk.Journal, line => line.StartsWith("rename wal/0000000000000001.wal", StringComparison.Ordinal));
+        Assert.Contains(driver.Disk.Journal, line => line.StartsWith("rename wal/0000000000000001.wal"));
     }
 
     [Fact]
@@ -259,7 +259,7 @@ public sealed class LogForgeryTests
         LogDriver driver = Begun();
         driver.Disk.SetContent("wal/durable", other.Disk.Content("wal/durable"));
 
-        Assert.Contains("no record with the recorded checksum ends here", Refused(driver).Message, StringComparison.Ordinal);
+        Assert.Contains("no record with the recorded checksum ends here", Refused(driver).Message);
     }
 
     [Fact]
@@ -269,9 +269,9 @@ public sealed class LogForgeryTests
         driver.Write(new HardState(3, default), resetTo: new EntryId(100, 3), commit: 100, batches: [LogDriver.Batch(101, 3)]);
         driver.Log!.Dispose();
 
-        Assert.Contains("missing", Refused(driver, new EntryId(99, 3)).Message, StringComparison.Ordinal);
-        Assert.Contains("missing", Refused(driver).Message, StringComparison.Ordinal);
-        Assert.Contains("belongs to another node", Refused(driver, new EntryId(100, 2)).Message, StringComparison.Ordinal);
+        Assert.Contains("missing", Refused(driver, new EntryId(99, 3)).Message);
+        Assert.Contains("missing", Refused(driver).Message);
+        Assert.Contains("belongs to another node", Refused(driver, new EntryId(100, 2)).Message);
     }
 
     [Theory]
@@ -316,7 +316,7 @@ public sealed class LogForgeryTests
 
         DataDirectoryException refusal = Refused(driver);
         Assert.Equal(path, refusal.Path);
-        Assert.Contains("format 2", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("format 2", refusal.Message);
     }
 
     [Fact]
@@ -327,7 +327,7 @@ public sealed class LogForgeryTests
         DataDirectoryException refusal = Assert.Throws<DataDirectoryException>(
             () => WriteAheadLog.Open(driver.Disk, LogDriver.Directory, new ClusterId(1), LogDriver.Small, default, out _));
 
-        Assert.Contains("belongs to cluster 1122334455667788", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("belongs to cluster 1122334455667788", refusal.Message);
     }
 
     [Fact]
@@ -339,6 +339,6 @@ public sealed class LogForgeryTests
         (header with { Cluster = new ClusterId(1) }).Encode(content);
         driver.Disk.SetContent(Segment1, content);
 
-        Assert.Contains("belongs to cluster 0000000000000001", Refused(driver).Message, StringComparison.Ordinal);
+        Assert.Contains("belongs to cluster 0000000000000001", Refused(driver).Message);
     }
 }

@@ -15,7 +15,7 @@ public sealed class LogWriterTests
     private static PersistRequest Request(long token, params EntryBatch[] batches)
         => new() { Token = new PersistToken(token), HardState = Term1, Batches = batches };
 
-    private static int Syncs(ScriptedDisk disk) => disk.Journal.Count(line => line.StartsWith("fdatasync wal/0", StringComparison.Ordinal));
+    private static int Syncs(ScriptedDisk disk) => disk.Journal.Count(line => line.StartsWith("fdatasync wal/0"));
 
     [Fact]
     public void RunOnce_ManyRequests_SyncsOnce()
@@ -32,7 +32,7 @@ public sealed class LogWriterTests
 
         Assert.Equal(new PersistToken(10), completion.Token);
         Assert.Equal(1, Syncs(driver.Disk) - before);
-        Assert.Equal(1, driver.Disk.Journal.Count(line => line.StartsWith("pwrite wal/0000000000000001.wal 0+", StringComparison.Ordinal)));
+        Assert.Equal(1, driver.Disk.Journal.Count(line => line.StartsWith("pwrite wal/0000000000000001.wal 0+")));
         Assert.True(completion.SyncMicroseconds > 0);
         Assert.Equal(driver.Log!.LengthBytes, completion.LogBytes);
         Assert.Equal(driver.Log.ReservedBytes, completion.ReservedBytes);
@@ -234,7 +234,7 @@ public sealed class LogWriterTests
         LogCompletion completion = writer.RunOnce()!.Value;
         Assert.Equal(new PersistToken(40), completion.Token);
         Assert.InRange(completion.LogBytes, 2 * 4000, 2 * 4200);
-        Assert.Contains(driver.Disk.Journal, line => line.StartsWith("rename wal/0000000000000001.wal", StringComparison.Ordinal));
+        Assert.Contains(driver.Disk.Journal, line => line.StartsWith("rename wal/0000000000000001.wal"));
     }
 
     [Fact]

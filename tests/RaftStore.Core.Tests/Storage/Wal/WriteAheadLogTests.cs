@@ -123,7 +123,7 @@ public sealed class WriteAheadLogTests
             () => WriteAheadLog.Open(driver.Disk, LogDriver.Directory, LogDriver.Cluster, LogDriver.Small, EntryId.Zero, out _,
                 new ReplaySink(_ => { }, (_, _) => { })));
 
-        Assert.Contains("was committed", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("was committed", refusal.Message);
     }
 
     [Fact]
@@ -146,7 +146,7 @@ public sealed class WriteAheadLogTests
             }
         }
 
-        Assert.InRange(driver.Disk.Paths.Count(path => path.EndsWith(".wal", StringComparison.Ordinal)), 2, 6);
+        Assert.InRange(driver.Disk.Paths.Count(path => path.EndsWith(".wal")), 2, 6);
         driver.Restart(new EntryId(190, 1));
         Assert.Equal(Enumerable.Range(191, 10).Select(index => (long)index), driver.Recovered!.Batches.Select(batch => batch.FirstIndex));
         Assert.InRange(driver.Log!.LengthBytes, 10 * 3000, 12 * 3200);

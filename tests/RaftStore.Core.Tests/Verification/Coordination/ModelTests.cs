@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Verification.Coordination;
 
 namespace RaftStore.Verification.Tests.Coordination;
@@ -63,7 +62,7 @@ public sealed class ModelTests
 
     private static CoordinationCall CallOf(string[] words)
     {
-        int At(int index) => int.Parse(words[index], CultureInfo.InvariantCulture);
+        int At(int index) => int.Parse(words[index]);
         int Named(string name) => words.Contains(name) ? At(Array.IndexOf(words, name) + 1) : 0;
         CallOutcome outcome = Enum.TryParse(words.ElementAtOrDefault(3), out CallOutcome told) ? told : CallOutcome.Done;
         return new CoordinationCall(Enum.Parse<CallKind>(words[0]), outcome, "n1", SentUs: At(1) * 1000, CompletedUs: At(2) * 1000)

@@ -23,10 +23,10 @@ public sealed class HistoryPageTests
         CheckResult result = Check(Stale);
         string page = HistoryPage.Write("A try", result, Stale, 1_000_000);
 
-        Assert.Contains("<span>not linearizable</span>", page, StringComparison.Ordinal);
+        Assert.Contains("<span>not linearizable</span>", page);
         Assert.Equal(result.Violations[0].Piece.Count, Regex.Count(page, "class=\"bar \\w+ piece\""));
-        Assert.Contains("client 2 reads &#39;k&#39;: found &#39;a&#39;.</li>", page, StringComparison.Ordinal);
-        Assert.Contains("The longest order", page, StringComparison.Ordinal);
+        Assert.Contains("client 2 reads &#39;k&#39;: found &#39;a&#39;.</li>", page);
+        Assert.Contains("The longest order", page);
         Assert.Equal(3, Regex.Count(page, ">client \\d</text>"));
     }
 
@@ -35,8 +35,8 @@ public sealed class HistoryPageTests
     {
         Operation[] history = [Put(1, "k", "a", 0, 1), Get(2, "k", "a", 2, 3)];
         string page = HistoryPage.Write("A try", Check(history), history, 0);
-        Assert.Contains("A try: <span>linearizable</span>", page, StringComparison.Ordinal);
-        Assert.DoesNotContain("<svg", page, StringComparison.Ordinal);
+        Assert.Contains("A try: <span>linearizable</span>", page);
+        Assert.DoesNotContain("<svg", page);
     }
 
     [Fact]
@@ -45,8 +45,8 @@ public sealed class HistoryPageTests
         Operation[] history = [.. Enumerable.Range(0, 10).Select(i => Put(i, Rude, $"v{i}", 0, 100)), Get(1, Rude, "v3", 101, 102),
             Get(1, Rude, "v4", 103, 104)];
         string page = HistoryPage.Write("A try", LinearizabilityChecker.Check(history, new CheckOptions { MaxSteps = 5 }), history, 0);
-        Assert.Contains("<span>not decided</span>", page, StringComparison.Ordinal);
-        Assert.Contains("Gave up on &lt;script&gt;", page, StringComparison.Ordinal);
+        Assert.Contains("<span>not decided</span>", page);
+        Assert.Contains("Gave up on &lt;script&gt;", page);
     }
 
     [Fact]
@@ -55,10 +55,10 @@ public sealed class HistoryPageTests
         Operation[] history = [Put(1, Rude, Rude + "1", 0, 1), Put(1, Rude, Rude + "2", 2, 3), Get(2, Rude, Rude + "1", 4, 5)];
         string page = HistoryPage.Write(Rude, Check(history), history, 0);
         Assert.DoesNotContain("<script", page, StringComparison.OrdinalIgnoreCase);
-        Assert.DoesNotContain("\u0001", page, StringComparison.Ordinal);
-        Assert.DoesNotContain("://", page, StringComparison.Ordinal);
-        Assert.DoesNotContain("url(", page, StringComparison.Ordinal);
-        Assert.DoesNotContain("@import", page, StringComparison.Ordinal);
+        Assert.DoesNotContain("\u0001", page);
+        Assert.DoesNotContain("://", page);
+        Assert.DoesNotContain("url(", page);
+        Assert.DoesNotContain("@import", page);
     }
 
     [Fact]
@@ -67,7 +67,7 @@ public sealed class HistoryPageTests
         XElement svg = XElement.Parse(HistoryDiagram.Svg(Check(Stale).Violations[0], Stale, 1_000_000));
         double width = (double)svg.Attribute("width")!;
         double height = (double)svg.Attribute("height")!;
-        XElement[] bars = [.. svg.Descendants("rect").Where(rect => rect.Attribute("class")!.Value.StartsWith("bar", StringComparison.Ordinal))];
+        XElement[] bars = [.. svg.Descendants("rect").Where(rect => rect.Attribute("class")!.Value.StartsWith("bar"))];
         Assert.True(bars.Length >= 3);
         Assert.All(bars, bar =>
         {

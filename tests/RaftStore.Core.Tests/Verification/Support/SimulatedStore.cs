@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Tests.Support;
@@ -81,9 +80,9 @@ internal sealed class SimulatedStore(SimulatedLoad load, Random random)
 
     private Operation DrawRequest(int client)
     {
-        string key = string.Create(CultureInfo.InvariantCulture, $"k{random.Next(load.Keys):00}");
+        string key = $"k{random.Next(load.Keys):00}";
         Operation blank = new() { Client = client, Kind = OperationKind.Get, Key = key, InvokedAt = _now, Outcome = OperationOutcome.Ok };
-        Operation put = blank with { Kind = OperationKind.Put, Value = string.Create(CultureInfo.InvariantCulture, $"v{_sent}") };
+        Operation put = blank with { Kind = OperationKind.Put, Value = $"v{_sent}" };
         return random.Next(load.HasRanges ? 24 : 20) switch
         {
             < 7 => put,

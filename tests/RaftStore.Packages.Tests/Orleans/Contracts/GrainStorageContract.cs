@@ -130,7 +130,7 @@ public abstract class GrainStorageContract : ProviderTests
         await storage.WriteStateAsync("text", Alice, new GrainState<string>(""));
 
         await storage.ReadStateAsync("cart", Alice, read);
-        Assert.Contains("tea", read.State, StringComparison.Ordinal);
+        Assert.Contains("tea", read.State);
 
         GrainState<object> empty = new();
         await storage.ReadStateAsync("text", Alice, empty);

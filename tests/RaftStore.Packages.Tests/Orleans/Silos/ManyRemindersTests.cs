@@ -55,7 +55,7 @@ public sealed class ManyRemindersTests
         await using TestSilo second = new(store, "second");
         await second.StartAsync();
         Log("the second silo runs");
-        await Eventually.HoldsAsync("all reminders fire", () => Task.FromResult(Fired() == Reminders), () => $"{Fired()} have fired");
+        await Eventually.HoldsAsync("all reminders fire", () => Fired() == Reminders, () => $"{Fired()} have fired");
         Log("all reminders have fired");
 
         int Fired() => AlarmGrain.Rung.Count(rung => rung.Key.Silo.Equals(second.Address));

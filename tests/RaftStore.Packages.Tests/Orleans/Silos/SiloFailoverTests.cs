@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Globalization;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
 using Orleans.Runtime.Placement;
@@ -102,7 +101,7 @@ public sealed class SiloFailoverTests : IAsyncLifetime
         // No silo is asked to read the table: each one repairs it by itself.
         RaftStoreClient root = _store.CreateClient();
         await CallAsync("the version is raised", () => root.GetStringAsync("orleans/clusters/default/default/version"),
-            text => int.Parse(text!, CultureInfo.InvariantCulture) > version);
+            text => int.Parse(text!) > version);
         TestSilo newcomer = await StartSiloAsync("d");
         HashSet<SiloAddress> active = [.. silos.Append(newcomer).Select(silo => silo.Address)];
         await CallAsync("all silos agree", () => Task.FromResult(silos.Append(newcomer).All(silo => active.SetEquals(silo.ActivePeers))), agree => agree);

@@ -206,7 +206,7 @@ public sealed class HybridCacheTests(SingleNode node) : IClassFixture<SingleNode
 
         await Eventually.HoldsAsync("the reader catches up", async () =>
             await Task.WhenAll(keys.Select(key => ReadAsync(reader, key))) is ["new", null, null, "old"]);
-        Assert.Contains(_instances[reader].GetFakeLogCollector().GetSnapshot(), log => log.Message.Contains("were compacted", StringComparison.Ordinal));
+        Assert.Contains(_instances[reader].GetFakeLogCollector().GetSnapshot(), log => log.Message.Contains("were compacted"));
         Assert.Equal(1, Memory(reader).Get("the application's own"));
         await AwaitWatchesAsync(writer, reader);
     }
@@ -231,7 +231,7 @@ public sealed class HybridCacheTests(SingleNode node) : IClassFixture<SingleNode
     {
         Exception error = Assert.Throws<InvalidOperationException>(new ServiceCollection().AddRaftStoreCache().AddRaftStoreHybridCacheInvalidation);
 
-        Assert.StartsWith("Call AddHybridCache", error.Message, StringComparison.Ordinal);
+        Assert.StartsWith("Call AddHybridCache", error.Message);
     }
 
     /// <summary>Null for a miss.</summary>

@@ -126,7 +126,7 @@ public sealed class RaftStoreCacheTests(SingleNode node) : CacheContractTests
 
         ArgumentException error = await Assert.ThrowsAsync<ArgumentException>("value", () => Cache.SetAsync("k", new byte[Limit + 1]));
 
-        Assert.Contains($"has {Limit + 1} bytes, but the limit is {Limit}", error.Message, StringComparison.Ordinal);
+        Assert.Contains($"has {Limit + 1} bytes, but the limit is {Limit}", error.Message);
         Assert.Equal(Limit, (await Cache.GetAsync("k"))!.Length);
     }
 
@@ -191,7 +191,7 @@ public sealed class RaftStoreCacheTests(SingleNode node) : CacheContractTests
 
         Exception error = Assert.Throws<OptionsValidationException>(services.GetRequiredService<IStartupValidator>().Validate);
 
-        Assert.StartsWith($"RaftStoreCacheOptions.{option} ", error.Message, StringComparison.Ordinal);
+        Assert.StartsWith($"RaftStoreCacheOptions.{option} ", error.Message);
     }
 
     private IServiceCollection Services(IRaftStoreClient client) =>

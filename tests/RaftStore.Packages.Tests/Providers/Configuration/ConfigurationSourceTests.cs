@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Globalization;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -155,7 +154,7 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
         using (IHost first = await StartAsync(node.Cluster.ConnectionString, options => options.LastGoodCopyPath = CopyPath))
         {
             await WritePairAsync(node.Client, 2);
-            await UntilAsync("the copy is saved", () => File.ReadAllText(CopyPath).Contains("\"First\": \"2\"", StringComparison.Ordinal));
+            await UntilAsync("the copy is saved", () => File.ReadAllText(CopyPath).Contains("\"First\": \"2\""));
         }
 
         await WritePairAsync(node.Client, 3);
@@ -185,7 +184,7 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
         ((IDisposable)new ConfigurationBuilder().AddRaftStore(client, _prefix, options => options.LastGoodCopyPath = CopyPath).Build()).Dispose();
         if (reason == "is damaged")
         {
-            await File.WriteAllTextAsync(CopyPath, (await File.ReadAllTextAsync(CopyPath)).Replace("\"value\"", "\"valve\"", StringComparison.Ordinal));
+            await File.WriteAllTextAsync(CopyPath, (await File.ReadAllTextAsync(CopyPath)).Replace("\"value\"", "\"valve\""));
         }
 
         string prefix = reason == "belongs to the prefix" ? "other/" : _prefix;
@@ -316,7 +315,7 @@ public sealed class ConfigurationSourceTests(SingleNode node) : IDisposable
 
     private Task<TxnResult> WritePairAsync(RaftStoreClient client, int number)
     {
-        string text = number.ToString(CultureInfo.InvariantCulture);
+        string text = number.ToString();
         return client.Txn().Put(_prefix + "First", text).Put(_prefix + "Second", text).CommitAsync();
     }
 

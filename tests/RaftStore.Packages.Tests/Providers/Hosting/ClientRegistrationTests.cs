@@ -58,7 +58,7 @@ public sealed class ClientRegistrationTests(SingleNode node)
             HostApplicationBuilder builder = TestHosts.Builder(Address);
             add(builder.AddKeyedRaftStoreClient("store").Services);
 
-            Assert.StartsWith(expected, (await Assert.ThrowsAsync<InvalidOperationException>(builder.StartAsync)).Message, StringComparison.Ordinal);
+            Assert.StartsWith(expected, (await Assert.ThrowsAsync<InvalidOperationException>(builder.StartAsync)).Message);
         }
     }
 
@@ -145,7 +145,7 @@ public sealed class ClientRegistrationTests(SingleNode node)
     private static Task ReportsAsync(IHost host, HealthStatus status, string text) => Eventually.HoldsAsync(
         $"the check is {status}: {text}",
         async () => (await host.Get<HealthCheckService>().CheckHealthAsync()).Entries["raftstore"] is var entry
-            && entry.Status == status && entry.Description!.Contains(text, StringComparison.Ordinal),
+            && entry.Status == status && entry.Description!.Contains(text),
         host.Get<LineLogger>().ToString);
 
     private sealed class SpanObserver : OpenTelemetry.BaseProcessor<Activity>

@@ -137,7 +137,7 @@ public sealed class LeaderElectedServiceTests(SingleNode node)
         await UntilAsync("the service is reported", () =>
         {
             time.Advance(TimeSpan.FromSeconds(5));
-            return logs.ToString().Contains("does not stop", StringComparison.Ordinal);
+            return logs.ToString().Contains("does not stop");
         });
         Assert.False(stopping.IsCompleted);
         await shutdownTimeout.CancelAsync();

@@ -77,7 +77,7 @@ public sealed class RestoreTests
 
         await host.LoggedAsync("and keeps trying");
         await Eventually.HoldsAsync("the health check names the cause", async () => (await host.Get<HealthCheckService>().CheckHealthAsync())
-            .Entries["raftstore"].Description!.Contains("was not restored from", StringComparison.Ordinal));
+            .Entries["raftstore"].Description!.Contains("was not restored from"));
         Assert.False(next.IsCompleted);
 
         await cluster.RestoreAsync(backup);

@@ -42,9 +42,9 @@ internal static class TestHosts
     public static Task LoggedAsync(this IHost host, string text) => LoggedAsync(host.Get<LineLogger>(), text);
 
     public static Task LoggedAsync(this LineLogger logs, string text) =>
-        Eventually.HoldsAsync($"'{text}' is logged", () => Task.FromResult(logs.ToString().Contains(text, StringComparison.Ordinal)), logs.ToString);
+        Eventually.HoldsAsync($"'{text}' is logged", () => logs.ToString().Contains(text), logs.ToString);
 
-    public static Task UntilAsync(string what, Func<bool> condition) => Eventually.HoldsAsync(what, () => Task.FromResult(condition()));
+    public static Task UntilAsync(string what, Func<bool> condition) => Eventually.HoldsAsync(what, () => condition());
 
     /// <summary>Turns authentication on, and returns the connection string of an account that has one permission.</summary>
     public static async Task<string> RestrictAsync(this RaftStoreTestCluster cluster, string prefix, string access)

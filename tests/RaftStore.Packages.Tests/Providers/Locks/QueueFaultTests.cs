@@ -119,7 +119,7 @@ public sealed class QueueFaultTests
     private async Task AwaitProgressAsync()
     {
         (int pool, int table) = (_pool.Admitted + 10, _table.Admitted + 10);
-        await Eventually.HoldsAsync("more callers are admitted", () => Task.FromResult(_pool.Admitted > pool && _table.Admitted > table));
+        await Eventually.HoldsAsync("more callers are admitted", () => _pool.Admitted > pool && _table.Admitted > table);
     }
 
     /// <summary>The handles that are neither released nor reported lost.</summary>

@@ -120,7 +120,7 @@ public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, IAs
 
         Exception error = Assert.Throws<OptionsValidationException>(services.GetRequiredService<IStartupValidator>().Validate);
 
-        Assert.StartsWith($"RaftStoreDistributedLockOptions.{option} ", error.Message, StringComparison.Ordinal);
+        Assert.StartsWith($"RaftStoreDistributedLockOptions.{option} ", error.Message);
     }
 
     protected override Task<IDistributedLockProvider> ConnectAsync() => Task.FromResult<IDistributedLockProvider>(Provider());

@@ -110,7 +110,7 @@ public sealed class CertificateTests(SingleNode node) : IDisposable
         Assert.Equal(WriteOutcome.NotApplied, (await FailsAsync(() => store.PutAsync(_prefix, "v"), expected)).Outcome);
         await host.LoggedAsync(expected);
         await Eventually.HoldsAsync("the health check names the cause", async () =>
-            (await host.Get<HealthCheckService>().CheckHealthAsync()).Entries["raftstore"].Description!.Contains(expected, StringComparison.Ordinal));
+            (await host.Get<HealthCheckService>().CheckHealthAsync()).Entries["raftstore"].Description!.Contains(expected));
 
         Mount(Ca.Issue("root"));
         await SucceedsAsync(() => store.PutAsync(_prefix, "v"));
@@ -171,7 +171,7 @@ public sealed class CertificateTests(SingleNode node) : IDisposable
         RaftStoreException? error = null;
         await Eventually.HoldsAsync(
             $"the error says '{text}'",
-            async () => (error = await Assert.ThrowsAsync<RaftStoreException>(call)).Message.Contains(text, StringComparison.Ordinal),
+            async () => (error = await Assert.ThrowsAsync<RaftStoreException>(call)).Message.Contains(text),
             () => error!.ToString());
         return error!;
     }

@@ -122,7 +122,7 @@ public sealed class TestClusterTests : IDisposable
 
         Exception error = await Assert.ThrowsAnyAsync<Exception>(() => RaftStoreTestCluster.StartAsync(options));
 
-        Assert.Contains(named, error.Message, StringComparison.Ordinal);
+        Assert.Contains(named, error.Message);
     }
 
     /// <summary>Repeats the put, because a busy machine may cause an election at any time.</summary>

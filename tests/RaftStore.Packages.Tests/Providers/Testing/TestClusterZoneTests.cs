@@ -27,14 +27,14 @@ public sealed class TestClusterZoneTests
         await Eventually.HoldsAsync("the other zones are needed", async () => (await client.Maintenance.ClusterAsync()).Zones!
             .All(status => status.SurvivesLoss && status.SurvivesLossNow == (status.Name == zone)));
 
-        await Eventually.HoldsAsync("the watch has left", () => Task.FromResult(watchPorts.LastOrDefault(near.Endpoint.Port) != near.Endpoint.Port));
+        await Eventually.HoldsAsync("the watch has left", () => watchPorts.LastOrDefault(near.Endpoint.Port) != near.Endpoint.Port);
         await near.RestartAsync();
-        await Eventually.HoldsAsync("the watch is back", () => Task.FromResult(watchPorts.Last() == near.Endpoint.Port));
+        await Eventually.HoldsAsync("the watch is back", () => watchPorts.Last() == near.Endpoint.Port);
         await client.PutAsync("k", "after");
         Assert.Equal(["before", "during", "after"], await watched.WaitAsync(Eventually.Deadline));
 
         MemberChangeResponse added = await client.Members.AddAsync("n4", "127.0.0.1:9", force: true, zone: "a");
-        Assert.Contains("no longer survives the loss of zone a (2 of 4 voters)", added.Warning, StringComparison.Ordinal);
+        Assert.Contains("no longer survives the loss of zone a (2 of 4 voters)", added.Warning);
         Assert.Null((await client.Members.RemoveAsync("n4")).Warning);
     }
 
@@ -44,7 +44,7 @@ public sealed class TestClusterZoneTests
         protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
         {
             HttpResponseMessage response = await base.SendAsync(request, cancellationToken);
-            if (response.IsSuccessStatusCode && request.RequestUri!.OriginalString.Contains("/v1/watch", StringComparison.Ordinal))
+            if (response.IsSuccessStatusCode && request.RequestUri!.OriginalString.Contains("/v1/watch"))
             {
                 ports.Enqueue(request.RequestUri.Port);
             }

@@ -59,7 +59,7 @@ public sealed class LoginTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
         });
 
         _ = client.Locks.AcquireAsync("job", Long);
-        await Eventually.HoldsAsync("the provider has failed", () => Task.FromResult(fetched > 1));
+        await Eventually.HoldsAsync("the provider has failed", () => fetched > 1);
         await Eventually.PassAsync(TimeSpan.FromMilliseconds(200));
 
         Assert.Equal(2, fetched);

@@ -38,7 +38,7 @@ public sealed class OptionsTests
     {
         string message = Assert.Throws<ArgumentException>(() => new RaftStoreClient(text)).ToString();
 
-        Assert.Contains(named, message.Split('\n')[0], StringComparison.Ordinal);
-        Assert.DoesNotContain("hunter2", message, StringComparison.Ordinal);
+        Assert.Contains(named, message.Split('\n')[0]);
+        Assert.DoesNotContain("hunter2", message);
     }
 }

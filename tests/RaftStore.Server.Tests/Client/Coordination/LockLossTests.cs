@@ -92,7 +92,7 @@ public sealed class LockLossTests
 
         await (await client.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromHours(1) })).DisposeAsync();
 
-        await Eventually.HoldsAsync("the release succeeds", () => Task.FromResult(server.Requests.Count(request => request.Method == "DELETE") == 3));
+        await Eventually.HoldsAsync("the release succeeds", () => server.Requests.Count(request => request.Method == "DELETE") == 3);
     }
 
     [Fact]
@@ -111,7 +111,7 @@ public sealed class LockLossTests
         await Assert.ThrowsAsync<RaftStoreCanceledException>(() => client.Locks.AcquireAsync("job", cancellation.Token));
         returned.SetResult();
 
-        await Eventually.HoldsAsync("the claim is revoked", () => Task.FromResult(server.Requests[^1] is { Method: "DELETE", Target: "/v1/leases/5" }));
+        await Eventually.HoldsAsync("the claim is revoked", () => server.Requests[^1] is { Method: "DELETE", Target: "/v1/leases/5" });
     }
 
     // Defect: the second claim had the first one's owner and so its lease, which a late revocation then ended.
@@ -138,7 +138,7 @@ public sealed class LockLossTests
         await client.Locks.AcquireAsync("job", new LockOptions { Owner = label });
 
         string process = System.Text.RegularExpressions.Regex.Escape($"{Environment.MachineName}:{Environment.ProcessId}");
-        Assert.Matches($"\"owner\":\"{pattern.Replace("PROCESS", process, StringComparison.Ordinal)}\"", server.Requests[0].BodyText);
+        Assert.Matches($"\"owner\":\"{pattern.Replace("PROCESS", process)}\"", server.Requests[0].BodyText);
     }
 
     private static RaftStoreClient Client(ScriptedServer server, ManualClock clock) =>

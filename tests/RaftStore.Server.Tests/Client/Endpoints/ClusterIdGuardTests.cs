@@ -17,8 +17,8 @@ public sealed class ClusterIdGuardTests
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
         Assert.Equal((WriteOutcome.NotApplied, RaftStoreErrorCode.WrongCluster), (failure.Outcome, failure.Code));
-        Assert.Contains($"{one.Endpoint.Authority} belongs to cluster aa", failure.Message, StringComparison.Ordinal);
-        Assert.Contains($"{other.Endpoint.Authority} belongs to cluster bb", failure.Message, StringComparison.Ordinal);
+        Assert.Contains($"{one.Endpoint.Authority} belongs to cluster aa", failure.Message);
+        Assert.Contains($"{other.Endpoint.Authority} belongs to cluster bb", failure.Message);
         Assert.Equal((0, 0), (Puts(one), Puts(other)));
     }
 
@@ -58,8 +58,7 @@ public sealed class ClusterIdGuardTests
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
         Assert.Equal((WriteOutcome.NotApplied, RaftStoreErrorCode.WrongCluster), (failure.Outcome, failure.Code));
-        Assert.Contains($"{other.Endpoint.Authority} belongs to cluster bb, which has no member at {silent.Authority}", failure.Message,
-            StringComparison.Ordinal);
+        Assert.Contains($"{other.Endpoint.Authority} belongs to cluster bb, which has no member at {silent.Authority}", failure.Message);
         Assert.Equal(0, Puts(other));
     }
 
@@ -121,7 +120,7 @@ public sealed class ClusterIdGuardTests
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
         Assert.Equal((WriteOutcome.NotApplied, 0), (failure.Outcome, Puts(other)));
-        Assert.Contains("ClusterId says which one you mean", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("ClusterId says which one you mean", failure.Message);
     }
 
     // Defect: scripts/kvctl names five endpoints for a cluster of three. After its leader had died young, the others were mistaken for another cluster.
@@ -288,7 +287,7 @@ public sealed class ClusterIdGuardTests
             ("GET", "/v1/cluster") => Reply.Json(200, $$"""{"clusterId":"{{cluster}}","members":[{{string.Join(',', members.Select(Member))}}]}""", header),
             ("GET", "/v1/status" or "/v1/cluster/settings") => Reply.Json(200, "{}", header),
             ("GET", "/v1/kv/there" or "/v1/kv/there?consistency=stale") => Reply.Value("v", 1, header),
-            ("GET", var target) when target.StartsWith("/v1/kv?", StringComparison.Ordinal) => Reply.Json(200, """{"revision":1,"count":0}""", header),
+            ("GET", var target) when target.StartsWith("/v1/kv?") => Reply.Json(200, """{"revision":1,"count":0}""", header),
             ("GET", _) => Reply.NotFound(header),
             _ => Reply.Json(200, Written, header),
         };

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Client.Tests.Fakes;
 
 namespace RaftStore.Client.Tests.Endpoints;
@@ -140,7 +139,7 @@ public sealed class LeaderTrackingTests
     {
         var rounds = new RoundRobin(3, first: 2);
 
-        Assert.Equal("2 0 1", string.Join(' ', Enumerable.Range(0, 3).Select(_ => rounds.Take(-1).ToString(CultureInfo.InvariantCulture))));
+        Assert.Equal("2 0 1", string.Join(' ', Enumerable.Range(0, 3).Select(_ => rounds.Take(-1).ToString())));
     }
 
     private static (EndpointSet, NodeEndpoint[]) Endpoints(int count)

@@ -25,7 +25,7 @@ public sealed class RestoreFollowerTests
 
         Assert.Equal(new ClusterPosition(RestoredAgain, 2000), client.Cluster);
         Assert.Equal([Original, Restored, RestoredAgain, RestoredAgain], node.Applied.Select(put => put.Split(' ')[0]));
-        Assert.StartsWith($"{RestoredAgain} 2000.", node.Applied.Last(), StringComparison.Ordinal);
+        Assert.StartsWith($"{RestoredAgain} 2000.", node.Applied.Last());
     }
 
     [Fact]
@@ -99,7 +99,7 @@ public sealed class RestoreFollowerTests
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
         Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
-        Assert.Contains("restored", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("restored", failure.Message);
         Assert.Equal([$"{Original} 100.1"], node.Applied);
     }
 
@@ -142,7 +142,7 @@ public sealed class RestoreFollowerTests
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
         Assert.Equal((RaftStoreErrorCode.WrongCluster, cluster, applied), (failure.Code, client.Cluster.ClusterId, node.Applied.Count));
-        Assert.Contains(reason, failure.Message, StringComparison.Ordinal);
+        Assert.Contains(reason, failure.Message);
     }
 
     private static RaftStoreClient New(FakeNode[] nodes, Action<RaftStoreClientOptions>? configure = null) =>

@@ -73,7 +73,7 @@ public sealed class ZoneTests : IDisposable
     private Reply Respond(int number, ScriptedRequest request) => request switch
     {
         { Method: "PUT" } => Reply.Json(200, """{"revision":7,"version":1}""", Headers(number)),
-        _ when request.Target.StartsWith("/v1/watch", StringComparison.Ordinal) =>
+        _ when request.Target.StartsWith("/v1/watch") =>
             Reply.Binary(Encoding.UTF8.GetBytes(WatchTests.Change(5, $"n{number}")), Headers(number)),
         _ => Reply.Value("v", 1, Headers(number)),
     };

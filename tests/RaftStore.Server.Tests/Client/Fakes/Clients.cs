@@ -28,7 +28,7 @@ internal static class Clients
 
     /// <summary>Completes when a token is cancelled.</summary>
     public static Task CancelledAsync(CancellationToken token) =>
-        Eventually.HoldsAsync("it is cancelled", () => Task.FromResult(token.IsCancellationRequested));
+        Eventually.HoldsAsync("it is cancelled", () => token.IsCancellationRequested);
 
     /// <summary>A client with generous limits, so that no test depends on a quick machine.</summary>
     public static RaftStoreClient WithLongTimeouts(params Uri[] endpoints) => Plain(new RaftStoreClientOptions

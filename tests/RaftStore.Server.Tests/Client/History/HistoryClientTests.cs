@@ -111,7 +111,7 @@ public sealed class HistoryClientTests(NodeWithUsers node) : IClassFixture<NodeW
     [Fact]
     public async Task Log_CompactedBetweenPages_EndsUnlessItHasAStart()
     {
-        using ScriptedServer server = new(request => request.Target.Contains("until=5", StringComparison.Ordinal) ? Reply.Problem(410, "compacted", null)
+        using ScriptedServer server = new(request => request.Target.Contains("until=5") ? Reply.Problem(410, "compacted", null)
             : Reply.Json(200, """{"since":2,"revisions":[],"next":5}"""));
         await using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 

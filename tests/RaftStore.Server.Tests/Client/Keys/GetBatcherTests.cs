@@ -152,7 +152,7 @@ public sealed class GetBatcherTests : IClassFixture<NodeWithUsers>, IAsyncDispos
                 await test._gate.Task.WaitAsync(cancellationToken);
             }
 
-            if (path == "/v1/txn" || (path != "/v1/kv/app/gate" && path.StartsWith("/v1/kv", StringComparison.Ordinal)))
+            if (path == "/v1/txn" || (path != "/v1/kv/app/gate" && path.StartsWith("/v1/kv")))
             {
                 test._sent.Enqueue(path);
                 test._frozenHost ??= test._freezesAtBatch ? host : null;

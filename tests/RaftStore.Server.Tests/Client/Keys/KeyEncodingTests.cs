@@ -87,12 +87,12 @@ public sealed class KeyEncodingTests
     private static byte[] DecodeAsTheContractSays(string target)
     {
         const string Key64 = "/v1/kv?key64=";
-        if (target.StartsWith(Key64, StringComparison.Ordinal))
+        if (target.StartsWith(Key64))
         {
             return Base64Url.DecodeFromChars(target.AsSpan(Key64.Length));
         }
 
-        Assert.StartsWith("/v1/kv/", target, StringComparison.Ordinal);
+        Assert.StartsWith("/v1/kv/", target);
         string rest = target["/v1/kv/".Length..];
         Assert.DoesNotContain('?', rest);
         var bytes = new List<byte>();

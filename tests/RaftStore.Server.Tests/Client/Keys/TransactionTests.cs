@@ -37,7 +37,7 @@ public sealed class TransactionTests
             {"succeeded":false,"revision":9,"responses":[{"put":{"version":3,"prev":ITEM}},{"put":{"version":1,"prev":null}},
             {"delete":{"deleted":1,"prev":[ITEM]}},{"get":{"items":[ITEM],"more":true}},
             {"txn":{"succeeded":true,"revision":9,"responses":[{"get":{"items":[]}}]}}]}
-            """.Replace("ITEM", Item, StringComparison.Ordinal)));
+            """.Replace("ITEM", Item)));
         using RaftStoreClient client = Clients.WithLongTimeouts(server.Endpoint);
 
         TxnResult result = await client.Txn().CommitAsync();

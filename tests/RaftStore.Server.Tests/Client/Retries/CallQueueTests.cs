@@ -34,7 +34,7 @@ public sealed class CallQueueTests : IAsyncDisposable
 
         for (int wave = 1; wave <= 4; wave++)
         {
-            await HoldsAsync("the next writes are sent", () => _heldPuts.Count == Slots || puts.IsCompleted);
+            await Eventually.HoldsAsync("the next writes are sent", () => _heldPuts.Count == Slots || puts.IsCompleted);
             _clock.Advance(TimeSpan.FromSeconds(6));
             TaskCompletionSource[] held = [.. _heldPuts];
             _heldPuts.Clear();
@@ -49,7 +49,7 @@ public sealed class CallQueueTests : IAsyncDisposable
     public async Task Write_QueueDoesNotMove_TimesOutUnsent()
     {
         Task queued = Put(Slots + 1)[^1];
-        await HoldsAsync("the slots are in use", () => Puts == Slots);
+        await Eventually.HoldsAsync("the slots are in use", () => Puts == Slots);
 
         _clock.Advance(TimeSpan.FromSeconds(9));
 
@@ -84,7 +84,7 @@ public sealed class CallQueueTests : IAsyncDisposable
     public async Task Writes_OfLargeValues_RunFewAtATime()
     {
         Task[] puts = [.. Enumerable.Range(0, 8).Select(_ => _client.PutAsync("k", new byte[1 << 20]))];
-        await HoldsAsync("writes are sent", () => Puts >= 4);
+        await Eventually.HoldsAsync("writes are sent", () => Puts >= 4);
 
         _clock.Advance(TimeSpan.FromSeconds(9));
 
@@ -96,10 +96,10 @@ public sealed class CallQueueTests : IAsyncDisposable
     {
         (_holdsPuts, _status) = (false, HttpStatusCode.ServiceUnavailable);
         Task puts = Task.WhenAll(Put(1000));
-        await HoldsAsync("the budget is used up", () => Puts >= Slots + RetryBudget.MaxTokens);
+        await Eventually.HoldsAsync("the budget is used up", () => Puts >= Slots + RetryBudget.MaxTokens);
 
         _clock.Advance(TimeSpan.FromSeconds(1));
-        await HoldsAsync("the new tokens are used up", () => Puts >= Slots + RetryBudget.MaxTokens + RetryBudget.TokensPerSecond);
+        await Eventually.HoldsAsync("the new tokens are used up", () => Puts >= Slots + RetryBudget.MaxTokens + RetryBudget.TokensPerSecond);
         Assert.Equal(Slots + RetryBudget.MaxTokens + RetryBudget.TokensPerSecond, Puts);
 
         // Two tokens are enough for all calls, because each success earns more.
@@ -107,8 +107,6 @@ public sealed class CallQueueTests : IAsyncDisposable
         _clock.Advance(TimeSpan.FromSeconds(2.0 / RetryBudget.TokensPerSecond));
         await puts.WaitAsync(Eventually.Deadline);
     }
-
-    private static Task HoldsAsync(string what, Func<bool> condition) => Eventually.HoldsAsync(what, () => Task.FromResult(condition()));
 
     private Task[] Put(int count) => [.. Enumerable.Range(0, count).Select(_ => _client.PutAsync("k", "v"))];
 

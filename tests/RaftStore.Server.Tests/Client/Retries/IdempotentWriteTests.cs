@@ -45,7 +45,7 @@ public sealed class IdempotentWriteTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("a", "1", Options));
         Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
-        Assert.StartsWith("The write may have been applied. ", failure.Message, StringComparison.Ordinal);
+        Assert.StartsWith("The write may have been applied. ", failure.Message);
     }
 
     private Reply TakesASecond(Reply reply)

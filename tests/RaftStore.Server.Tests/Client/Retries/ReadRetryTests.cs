@@ -88,7 +88,7 @@ public sealed class ReadRetryTests
 
         // On a busy machine, the time can end before the client has sent its request.
         Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
-        return failure.Message.Contains("did not respond in time", StringComparison.Ordinal);
+        return failure.Message.Contains("did not respond in time");
     });
 
     [Theory]
@@ -136,7 +136,7 @@ public sealed class ReadRetryTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
-        Assert.Contains("is it a RaftStore node?", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("is it a RaftStore node?", failure.Message);
     }
 
     [Fact]

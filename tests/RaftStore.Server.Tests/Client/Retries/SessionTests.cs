@@ -140,7 +140,7 @@ public sealed class SessionTests
         using ScriptedServer server = Node(_ => Reply.Silence);
         RaftStoreClient client = Clients.Default([server.Endpoint]);
         Task running = client.PutAsync("k", "1");
-        await Eventually.HoldsAsync("the put has arrived", () => Task.FromResult(Keys(server).Any()));
+        await Eventually.HoldsAsync("the put has arrived", () => Keys(server).Any());
 
         await client.DisposeAsync();
 

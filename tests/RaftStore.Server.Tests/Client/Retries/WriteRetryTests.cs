@@ -23,7 +23,7 @@ public sealed class WriteRetryTests
 
         Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
         Assert.Null(failure.Status);
-        Assert.Contains("closed the connection", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("closed the connection", failure.Message);
         Assert.Single(server.Requests);
         Assert.Empty(other.Requests);
     }
@@ -77,7 +77,7 @@ public sealed class WriteRetryTests
         }
 
         Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
-        Assert.Contains("not respond in time", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("not respond in time", failure.Message);
         Assert.Single(server.Requests);
         Assert.Empty(other.Requests);
         return true;
@@ -94,7 +94,7 @@ public sealed class WriteRetryTests
         Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
         Assert.Null(failure.Status);
         Assert.Equal(8, failure.Attempts);
-        Assert.Contains("refused the connection", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("refused the connection", failure.Message);
     }
 
     [Theory]
@@ -128,7 +128,7 @@ public sealed class WriteRetryTests
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
         Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
-        Assert.Contains("could not be reached", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("could not be reached", failure.Message);
     }
 
     [Fact]

@@ -32,7 +32,7 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
             (options.AttemptTimeout, options.ConnectTimeout, options.LoggerFactory) = (TimeSpan.FromMilliseconds(50), Eventually.Deadline, log));
         Task gets = Task.WhenAll(Enumerable.Range(0, 200).Select(_ => client.GetAsync("app/slow", Alone)));
 
-        await Eventually.HoldsAsync("calls have retried", () => Task.FromResult(log.Lines.Any(line => line.StartsWith("Attempt 3", StringComparison.Ordinal))));
+        await Eventually.HoldsAsync("calls have retried", () => log.Lines.Any(line => line.StartsWith("Attempt 3")));
 
         Assert.Equal(1, connections.MostToOneNode);
         handshake.SetResult();
@@ -50,7 +50,7 @@ public sealed class BurstTests(NodeWithUsers node) : IClassFixture<NodeWithUsers
 
         _ = client.GetAsync("k");
 
-        await Eventually.HoldsAsync("the node responds", () => Task.FromResult(log.Lines.Any(line => line.Contains("returned 503", StringComparison.Ordinal))));
+        await Eventually.HoldsAsync("the node responds", () => log.Lines.Any(line => line.Contains("returned 503")));
     }
 
     [Fact]

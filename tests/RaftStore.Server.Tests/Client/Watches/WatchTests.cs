@@ -59,7 +59,7 @@ public sealed class WatchTests
         RaftStoreException failure = await Clients.FailsAsync(() => CountAsync(client.WatchAsync("k", FromStart)));
 
         Assert.Equal((410, Contracts.ErrorTypes.Compacted), (failure.Status, failure.Type));
-        Assert.Contains("77", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("77", failure.Message);
     }
 
     [Fact]
@@ -71,7 +71,7 @@ public sealed class WatchTests
         RaftStoreException failure = await Clients.FailsAsync(() => CountAsync(client.WatchAsync("k", new WatchOptions { FromRevision = 2 })));
 
         Assert.Equal((410, Contracts.ErrorTypes.Compacted), (failure.Status, failure.Type));
-        Assert.EndsWith("&from_revision=2", Assert.Single(server.Requests).Target, StringComparison.Ordinal);
+        Assert.EndsWith("&from_revision=2", Assert.Single(server.Requests).Target);
     }
 
     [Fact]
@@ -90,8 +90,8 @@ public sealed class WatchTests
         Assert.Equal(5, (await client.WatchAsync("k", FromStart).FirstAsync()).Revision);
 
         // A client whose thread pool was slow blames the pool instead of the node.
-        Assert.Contains(log.Lines, line => line.Contains($"{frozen.Endpoint.Authority} does not respond", StringComparison.Ordinal)
-            || line.Contains("Thread pool starvation", StringComparison.Ordinal));
+        Assert.Contains(log.Lines, line => line.Contains($"{frozen.Endpoint.Authority} does not respond")
+            || line.Contains("Thread pool starvation"));
     }
 
     // Defect: only a watch that had received a message waited for the restore.
@@ -100,8 +100,8 @@ public sealed class WatchTests
     {
         LineLogger log = new();
         using ScriptedServer server = new(request =>
-            !request.Target.StartsWith("/v1/watch", StringComparison.Ordinal) ? Reply.Json(200, "", "RaftStore-Revision: 4")
-            : log.Lines.Any(line => line.Contains("keeps trying", StringComparison.Ordinal)) ? Endless(Change(5, "a"))
+            !request.Target.StartsWith("/v1/watch") ? Reply.Json(200, "", "RaftStore-Revision: 4")
+            : log.Lines.Any(line => line.Contains("keeps trying")) ? Endless(Change(5, "a"))
             : Reply.Problem(421, "wrong-cluster", "not-applied"));
         await using RaftStoreClient client = Clients.Default(
             [server.Endpoint], options => (options.ClusterId, options.UnreachableRounds, options.LoggerFactory) = (null, 2, log));

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Simulation.Clients;
 
 namespace RaftStore.Cluster.Tests.Chaos;
@@ -14,8 +13,8 @@ internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory histor
 
     /// <summary>The outcomes so far.</summary>
     public string Summary
-        => string.Create(CultureInfo.InvariantCulture,
-        $"{Volatile.Read(ref _done)} done, {Volatile.Read(ref _refused)} refused, {Volatile.Read(ref _unknown)} unknown");
+        =>
+        $"{Volatile.Read(ref _done)} done, {Volatile.Read(ref _refused)} refused, {Volatile.Read(ref _unknown)} unknown";
 
     public long Done => Volatile.Read(ref _done);
 
@@ -60,7 +59,7 @@ internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory histor
         _stop.Dispose();
     }
 
-    private static string KeyName(int key) => string.Create(CultureInfo.InvariantCulture, $"chaos/{key}");
+    private static string KeyName(int key) => $"chaos/{key}";
 
     private async Task RunClientAsync(int number)
     {
@@ -72,7 +71,7 @@ internal sealed class ClientLoad(TestCluster cluster, AcknowledgedHistory histor
             int kind = random.Next(100);
             Outcome outcome = kind switch
             {
-                < 50 => await WriteAsync(node, key, string.Create(CultureInfo.InvariantCulture, $"{number}.{operation}")),
+                < 50 => await WriteAsync(node, key, $"{number}.{operation}"),
                 < 55 => await WriteAsync(node, key, value: null),
                 _ => await ReadAsync(node, key),
             };

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Text.Json;
 
 namespace RaftStore.Cluster.Tests.Chaos;
@@ -31,12 +30,12 @@ public sealed class GameDayTests : IAsyncLifetime
         Assert.True(json.GetProperty("faults").GetInt32() >= 1, output);
         Assert.True(json.GetProperty("answered").GetInt32() >= 200, output);
         Assert.Equal(3, json.GetProperty("stateHash").EnumerateObject().Count() - 1);
-        Assert.Contains("Faults</h2>", await File.ReadAllTextAsync(_report), StringComparison.Ordinal);
+        Assert.Contains("Faults</h2>", await File.ReadAllTextAsync(_report));
         string status = "";
         await Eventually.HoldsAsync("three nodes are healthy", async () =>
         {
             (_, status) = await RunAsync("bash", Script, "status");
-            return status.Split('\n').Count(line => line.Contains(" healthy", StringComparison.Ordinal)) == 3;
+            return status.Split('\n').Count(line => line.Contains(" healthy")) == 3;
         }, () => status);
     }
 
@@ -56,8 +55,8 @@ public sealed class GameDayTests : IAsyncLifetime
             {
                 ["DATA_DIR"] = _directory,
                 ["KVCTL_TIMEOUT"] = "40s",
-                ["BASE_PORT"] = _basePort.ToString(CultureInfo.InvariantCulture),
-                ["KVCTL_ENDPOINTS"] = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{_basePort + 1}"),
+                ["BASE_PORT"] = _basePort.ToString(),
+                ["KVCTL_ENDPOINTS"] = $"http://127.0.0.1:{_basePort + 1}",
             },
         };
         ProgramResult ran = await ProgramResult.RunAsync(start);

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace RaftStore.Cluster.Tests.Chaos;
 
 /// <summary>Disturbs one cluster: mostly one node at a time, now and then all.</summary>
@@ -14,7 +12,7 @@ internal sealed class Nemesis(TestCluster cluster, Random random)
     public int Deeds => _kills + _pauses + _stops + _blackouts;
 
     public string Summary
-        => string.Create(CultureInfo.InvariantCulture, $"{_kills} killed, {_pauses} paused, {_stops} stopped in order, {_blackouts} times all killed at once");
+        => $"{_kills} killed, {_pauses} paused, {_stops} stopped in order, {_blackouts} times all killed at once";
 
     /// <summary>Runs for a while, and on a slow machine longer, until enough has happened. Then it leaves every node running.</summary>
     public async Task RunAsync(TimeSpan time, Func<bool> isEnough)

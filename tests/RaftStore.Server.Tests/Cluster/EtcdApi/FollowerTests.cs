@@ -69,8 +69,8 @@ public sealed class FollowerTests(SharedCluster shared) : IClassFixture<SharedCl
 
         RpcException end = await Assert.ThrowsAsync<RpcException>(() => NextAsync(grpc));
         Assert.Equal(StatusCode.Unavailable, end.StatusCode);
-        Assert.Contains("does not keep up", end.Status.Detail, StringComparison.Ordinal);
-        Assert.StartsWith("event: progress", await events.ReadToEndAsync().WaitAsync(Eventually.Deadline), StringComparison.Ordinal);
+        Assert.Contains("does not keep up", end.Status.Detail);
+        Assert.StartsWith("event: progress", await events.ReadToEndAsync().WaitAsync(Eventually.Deadline));
     }
 
     private static async Task InjectAsync(TestNode node, string faults)

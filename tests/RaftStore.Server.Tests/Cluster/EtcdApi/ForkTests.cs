@@ -114,7 +114,7 @@ public sealed class ForkTests
         string printed = await KvctlAsync(
             "import", "--from-etcd", from.Nodes[0].ClientAddress, "--once", "--endpoints", to.Nodes[0].ClientAddress, "--token-file", token);
 
-        Assert.Contains("both stores are equal", printed, StringComparison.Ordinal);
+        Assert.Contains("both stores are equal", printed);
     }
 
     // Defect: a bump to the limit was accepted, and then no backup could be restored.

@@ -40,7 +40,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
 
         (int refused, string printed) = await InProcessKvctl.RunAsync(arguments);
         Assert.Equal((2, 1L), (refused, (await target.ListAsync("p")).Count));
-        Assert.Contains("'precious'", printed, StringComparison.Ordinal);
+        Assert.Contains("'precious'", printed);
 
         Assert.Equal(0, (await InProcessKvctl.RunAsync([.. arguments, "--delete"])).Code);
         Assert.Equal(0, (await target.ListAsync("p")).Count);
@@ -59,13 +59,13 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
         await Task.WhenAll(AddUserAsync(source, "app", "new", "same", "wider", "admin"), AddUserAsync(source, "taken", "root"), AddUserAsync(target, "taken"));
         string[] arguments = ["import", "--from-etcd", from.Nodes[0].ClientAddress, "--once", "--endpoints", to.Nodes[0].ClientAddress];
 
-        Assert.Contains("users and roles are not copied", (await InProcessKvctl.RunAsync([.. arguments, "--prefix", "p/"])).Output, StringComparison.Ordinal);
+        Assert.Contains("users and roles are not copied", (await InProcessKvctl.RunAsync([.. arguments, "--prefix", "p/"])).Output);
         (int code, string printed) = await InProcessKvctl.RunAsync(arguments);
 
         Assert.Equal(0, code);
         Assert.All(["copied 1 user and 1 role", "role 'wider' exists here", "role 'admin' exists here", "user 'taken' exists here with other", "for: 'app'."],
-            text => Assert.Contains(text, printed, StringComparison.Ordinal));
-        Assert.Contains("but not their users and roles", printed, StringComparison.Ordinal);
+            text => Assert.Contains(text, printed));
+        Assert.Contains("but not their users and roles", printed);
         Assert.Equal(["new", "same"], (await target.CallAsync(EtcdMethods.UserGet, new AuthNameRequest { Name = "app" })).Roles!);
         Assert.Null((await target.CallAsync(EtcdMethods.UserGet, new AuthNameRequest { Name = "taken" })).Roles);
         Assert.Equal(["Read app/ app0", "Write k "], (await target.CallAsync(EtcdMethods.RoleGet, new AuthRoleRequest { Role = "new" })).Perm!
@@ -81,16 +81,16 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
         await AddUserAsync(source, "web", "app");
         string[] arguments = ["import", "--from-etcd", from.Nodes[0].ClientAddress, "--endpoints", to.Nodes[0].ClientAddress];
         using IRunningProgram import = InProcessKvctl.Start(arguments);
-        await Eventually.HoldsAsync("the import follows", () => Task.FromResult(import.Output.Contains("following the changes")), () => import.Output);
+        await Eventually.HoldsAsync("the import follows", () => import.Output.Contains("following the changes"), () => import.Output);
 
         await source.CallAsync(EtcdMethods.RoleRevokePermission, new AuthRoleRequest { Role = "app", Key = Bytes("secret") });
         import.Terminate();
 
         Assert.Equal(6, await import.ExitCodeAsync());
-        Assert.Contains("role 'app' got other permissions in the source during the import", import.Output, StringComparison.Ordinal);
-        Assert.DoesNotContain("both stores are equal", import.Output, StringComparison.Ordinal);
+        Assert.Contains("role 'app' got other permissions in the source during the import", import.Output);
+        Assert.DoesNotContain("both stores are equal", import.Output);
         string again = (await InProcessKvctl.RunAsync([.. arguments, "--once", "-o", "json"])).Output;
-        Assert.Contains("\"passwordsToCheck\":[\"web\"]", again, StringComparison.Ordinal);
+        Assert.Contains("\"passwordsToCheck\":[\"web\"]", again);
     }
 
     // etcd 3.4.23 and 3.5.30 accept an empty password, so a copied user must not get one.
@@ -108,7 +108,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
 
         await target.CallAsync(EtcdMethods.AuthEnable, new EmptyRequest());
         string refusal = (await target.RefusalAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = "root" })).Message;
-        Assert.Contains("authentication failed", refusal, StringComparison.Ordinal);
+        Assert.Contains("authentication failed", refusal);
     }
 
     [Fact]
@@ -120,7 +120,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
             ["import", "--from-etcd", cluster.Nodes[0].ClientAddress, "--endpoints", cluster.Nodes[0].ClientAddress]);
 
         Assert.Equal(2, code);
-        Assert.Contains("the same cluster", printed, StringComparison.Ordinal);
+        Assert.Contains("the same cluster", printed);
     }
 
     [Fact]
@@ -146,7 +146,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
         await end.CancelAsync();
         await writing;
         Assert.Equal(6, import.ExitCode);
-        Assert.Contains("still writes", printed, StringComparison.Ordinal);
+        Assert.Contains("still writes", printed);
     }
 
     private static async Task AddRoleAsync(EtcdCaller store, string name, params Permission[] permissions)
@@ -172,7 +172,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
     {
         Process import = Start(["import", "--from-etcd", from, "--endpoints", to]);
         string printed = "";
-        while (!printed.Contains("following", StringComparison.Ordinal))
+        while (!printed.Contains("following"))
         {
             printed += await import.StandardError.ReadLineAsync() ?? throw new InvalidOperationException($"The import ended: {printed}");
         }
@@ -208,7 +208,7 @@ public sealed class ImportTests(SharedCluster shared) : IClassFixture<SharedClus
         await import.WaitForExitAsync();
 
         Assert.True(import.ExitCode == 0, $"{import.ExitCode}: {printed}{await errors}");
-        Assert.Contains("both stores are equal", printed, StringComparison.Ordinal);
+        Assert.Contains("both stores are equal", printed);
         Assert.Equal(await OldestFirstAsync(source), await OldestFirstAsync(target));
         LeaseTimeToLiveResponse lease = await target.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = Lease, Keys = true });
         Assert.Equal((600, Keys / 10), (lease.GrantedTtl, lease.Keys!.Count));

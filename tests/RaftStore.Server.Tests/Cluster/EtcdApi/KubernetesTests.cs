@@ -1,4 +1,3 @@
-using System.Globalization;
 using Grpc.Core;
 using RaftStore.Etcd;
 using static RaftStore.TestKit.EtcdCaller;
@@ -40,19 +39,19 @@ public sealed class KubernetesTests
         (int Done, int Unknown)[] changes = await Task.WhenAll(controllers);
 
         List<KeyValue> now = (await ListAsync(store)).Items;
-        int sum = now.Sum(item => int.Parse(Text(item.Value), CultureInfo.InvariantCulture));
+        int sum = now.Sum(item => int.Parse(Text(item.Value)));
         Assert.InRange(sum, changes.Sum(change => change.Done), changes.Sum(change => change.Done + change.Unknown));
         Assert.True((await store.CallAsync(EtcdMethods.Txn, If(Name(0), now[0].ModRevision, new RequestOp
         {
             RequestDeleteRange = new DeleteRangeRequest { Key = now[0].Key },
         }))).Succeeded);
-        await Eventually.HoldsAsync("the cache is up to date", () => Task.FromResult(following.IsCompleted || cache.HasSeenDeletionOf(Text(now[0].Key))));
+        await Eventually.HoldsAsync("the cache is up to date", () => following.IsCompleted || cache.HasSeenDeletionOf(Text(now[0].Key)));
         cache.Stop();
         await following;
         Assert.Equal(now.Skip(1).Select(item => (Text(item.Key), Text(item.Value), item.ModRevision)), cache.Items);
     }
 
-    private static string Name(int number) => string.Create(CultureInfo.InvariantCulture, $"{Prefix}default/{number:00}");
+    private static string Name(int number) => $"{Prefix}default/{number:00}";
 
     private static Task<TxnResponse> CreateAsync(EtcdCaller store, string key, string value) => store.CallAsync(
         EtcdMethods.Txn, If(key, revision: 0, new RequestOp { RequestPut = new PutRequest { Key = Bytes(key), Value = Bytes(value) } }));
@@ -78,7 +77,7 @@ public sealed class KubernetesTests
                 bool isDone = false;
                 while (!isDone)
                 {
-                    string next = (int.Parse(Text(was.Value), CultureInfo.InvariantCulture) + 1).ToString(CultureInfo.InvariantCulture);
+                    string next = (int.Parse(Text(was.Value)) + 1).ToString();
                     PutRequest put = new() { Key = was.Key, Value = Bytes(next) };
                     TxnResponse response = await store.CallAsync(EtcdMethods.Txn, If(key, was.ModRevision, new RequestOp { RequestPut = put }));
                     isDone = response.Succeeded;

@@ -33,7 +33,7 @@ public sealed class MemoryCaseTests : IDisposable
         RpcException full = await Assert.ThrowsAsync<RpcException>(() => FillAsync(etcd, int.MaxValue, keyBytes: 202, valueBytes: 32));
         Assert.Equal("etcdserver: mvcc: database space exceeded", full.Status.Detail);
         NodeResponse refused = await follower.Http.PutAsync("one-more", new string('x', 100_000));
-        Assert.True(refused.Status == 507 && refused.Body.Contains("--max-memory", StringComparison.Ordinal), refused.ToString());
+        Assert.True(refused.Status == 507 && refused.Body.Contains("--max-memory"), refused.ToString());
         long keys = (await etcd.ListAsync("k/", request => request with { Limit = 1 })).Count;
         Assert.InRange(keys, 320_000, 321_000);
 
@@ -47,7 +47,7 @@ public sealed class MemoryCaseTests : IDisposable
             ServerProcess.KvctlAsync("list", "k/", "--keys-only", "--timeout", "50s", "--endpoints", follower.ClientAddress);
         await _cluster.HoldsAsync("kvctl has listed", async () => await etcd.PutAsync(Text(KeyOf(0, 202)), new string('v', 32)) > 0 && listed.IsCompleted);
         string[] lines = (await listed).Output.Split('\n');
-        Assert.True((await listed).Code == 0, Array.Find(lines, line => !line.StartsWith("k/", StringComparison.Ordinal)));
+        Assert.True((await listed).Code == 0, Array.Find(lines, line => !line.StartsWith("k/")));
         Assert.Equal(keys, lines.Length);
 
         DeleteRangeResponse deleted = await etcd.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = Bytes("k/"), RangeEnd = Bytes("k0") });
@@ -209,13 +209,13 @@ public sealed class MemoryCaseTests : IDisposable
         Assert.Equal(tooLarge, await etcd.RefusalAsync(EtcdMethods.Txn, Nested(width: 32, depth: 4)));
         Assert.Equal(tooLarge, await etcd.RefusalAsync(EtcdMethods.MemberAdd, new MemberAddRequest { PeerUrls = [.. Enumerable.Repeat("x", 4_000_000)] }));
         string json = $"{{\"compare\":[{string.Join(',', Enumerable.Repeat("{}", 1_500_000))}]}}";
-        Assert.Contains("request is too large", (await node.Http.SendJsonAsync(HttpMethod.Post, "/v3/kv/txn", json)).Body, StringComparison.Ordinal);
+        Assert.Contains("request is too large", (await node.Http.SendJsonAsync(HttpMethod.Post, "/v3/kv/txn", json)).Body);
 
         // Each of these fits, but not all at once.
         Task<TxnResponse>[] calls = [.. Enumerable.Range(0, 16).Select(_ => etcd.CallAsync(EtcdMethods.Txn, Nested(width: 40, depth: 3)))];
         await Task.WhenAll((IEnumerable<Task>)calls).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         Assert.Contains(calls, call => call.IsCompletedSuccessfully);
-        Assert.All(calls.Where(call => call.IsFaulted), call => Assert.Contains("too many requests", call.Exception!.Message, StringComparison.Ordinal));
+        Assert.All(calls.Where(call => call.IsFaulted), call => Assert.Contains("too many requests", call.Exception!.Message));
         Assert.True(node.IsRunning, node.Output);
 
         static TxnRequest Nested(int width, int depth) => new()
@@ -225,7 +225,7 @@ public sealed class MemoryCaseTests : IDisposable
         };
     }
 
-    private static ReadOnlyMemory<byte> KeyOf(int number, int keyBytes) => Bytes(FormattableString.Invariant($"k/{number:D8}").PadRight(keyBytes, 'x'));
+    private static ReadOnlyMemory<byte> KeyOf(int number, int keyBytes) => Bytes($"k/{number:D8}".PadRight(keyBytes, 'x'));
 
     private static Task FillAsync(EtcdCaller etcd, int count, int keyBytes, int valueBytes) => Parallel.ForEachAsync(
         Enumerable.Range(0, count).Chunk(valueBytes > 10_000 ? 1 : 100), new ParallelOptions { MaxDegreeOfParallelism = 4 },

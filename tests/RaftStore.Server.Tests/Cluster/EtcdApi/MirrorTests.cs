@@ -17,7 +17,7 @@ public sealed class MirrorTests
         using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
         using ServerProcess mirror = ServerProcess.StartProgram([ServerProgram.DotnetPath, ServerProgram.KvctlPath,
             "mirror", "--from", from.Nodes[0].ClientAddress, "--prefix", "p/", "--endpoints", to.Nodes[0].ClientAddress]);
-        await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
+        await Eventually.HoldsAsync("the mirror follows", () => mirror.Output.Contains("following"), () => mirror.Output);
 
         // 4 MiB leave no room for the checkpoint under the usual limit.
         const int Longest = (1 << 20) + 32;
@@ -36,11 +36,11 @@ public sealed class MirrorTests
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1);
         using TestCluster to = await TestCluster.StartAsync(Launchers.Any, 1);
         using IRunningProgram mirror = Start("--from", from.Nodes[0].ClientAddress);
-        await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
+        await Eventually.HoldsAsync("the mirror follows", () => mirror.Output.Contains("following"), () => mirror.Output);
 
         using IRunningProgram refused = Start("promote");
         Assert.Equal(3, await refused.ExitCodeAsync());
-        Assert.Contains("the copy has no keys", refused.Output, StringComparison.Ordinal);
+        Assert.Contains("the copy has no keys", refused.Output);
 
         using IRunningProgram forced = Start("promote", "--force");
         Assert.Equal(0, await forced.ExitCodeAsync());
@@ -55,7 +55,7 @@ public sealed class MirrorTests
         using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress)), target = new(new Uri(to.Nodes[0].ClientAddress));
         await source.PutAsync("p/a", "1");
         using IRunningProgram mirror = StartMirror(from, to);
-        await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
+        await Eventually.HoldsAsync("the mirror follows", () => mirror.Output.Contains("following"), () => mirror.Output);
         mirror.Terminate();
         await mirror.ExitCodeAsync();
 
@@ -65,7 +65,7 @@ public sealed class MirrorTests
         await source.PutAsync("p/late", "1");
         using IRunningProgram refused = StartMirror(from, to, "promote");
         Assert.Equal(6, await refused.ExitCodeAsync());
-        Assert.Contains("'p/late': only the source has it", refused.Output, StringComparison.Ordinal);
+        Assert.Contains("'p/late': only the source has it", refused.Output);
 
         await target.PutAsync("p/late", "1");
         using IRunningProgram accepted = StartMirror(from, to, "promote");
@@ -78,7 +78,7 @@ public sealed class MirrorTests
         using TestCluster from = await TestCluster.StartAsync(Launchers.Any, 1), to = await TestCluster.StartAsync(Launchers.Any, 1);
         using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
         using IRunningProgram mirror = StartMirror(from, to);
-        await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
+        await Eventually.HoldsAsync("the mirror follows", () => mirror.Output.Contains("following"), () => mirror.Output);
 
         using IRunningProgram recent = StartMirror(from, to, "status", "--max-lag", "1h");
         Assert.Equal(0, await recent.ExitCodeAsync());
@@ -90,11 +90,11 @@ public sealed class MirrorTests
         await target.PutAsync("p/x", "1");
 
         Assert.Equal(3, await mirror.ExitCodeAsync());
-        Assert.Contains("cannot record", mirror.Output, StringComparison.Ordinal);
-        Assert.Contains("somebody else changed 'p/x'", mirror.Output, StringComparison.Ordinal);
+        Assert.Contains("cannot record", mirror.Output);
+        Assert.Contains("somebody else changed 'p/x'", mirror.Output);
         using IRunningProgram status = StartMirror(from, to, "status"), restarted = StartMirror(from, to);
         Assert.Equal((6, 3), (await status.ExitCodeAsync(), await restarted.ExitCodeAsync()));
-        Assert.StartsWith("diverged", status.Output, StringComparison.Ordinal);
+        Assert.StartsWith("diverged", status.Output);
     }
 
     [Fact]
@@ -106,7 +106,7 @@ public sealed class MirrorTests
         Assert.Equal(0, await put.ExitCodeAsync());
         await source.PutAsync("p/large", new string('v', 20_000));
         using IRunningProgram mirror = StartMirror(from, to);
-        await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
+        await Eventually.HoldsAsync("the mirror follows", () => mirror.Output.Contains("following"), () => mirror.Output);
         mirror.Terminate();
         await mirror.ExitCodeAsync();
         using IRunningProgram late = StartMirror(from, to, "status", "--max-lag", "1ms"), quota = StartKvctl(to, "settings", "set", "quotaBytes=16384");
@@ -114,12 +114,12 @@ public sealed class MirrorTests
 
         using IRunningProgram refused = StartKvctl(to, "mirror", "promote", "--prefix", "p/");
         Assert.Equal(3, await refused.ExitCodeAsync());
-        Assert.All(["some keys with a lease do not expire yet", "clientLeasesMax"], text => Assert.Contains(text, refused.Output, StringComparison.Ordinal));
+        Assert.All(["some keys with a lease do not expire yet", "clientLeasesMax"], text => Assert.Contains(text, refused.Output));
 
         await target.PutAsync("p/large", "");
         using IRunningProgram finished = StartKvctl(to, "mirror", "promote", "--prefix", "p/");
         Assert.Equal(0, await finished.ExitCodeAsync());
-        Assert.Contains("1 key had a lease", finished.Output, StringComparison.Ordinal);
+        Assert.Contains("1 key had a lease", finished.Output);
     }
 
     [Fact]
@@ -184,8 +184,8 @@ public sealed class MirrorTests
         (int code, string printed) = await InProcessKvctl.RunAsync(["mirror", "promote", .. destination]);
 
         Assert.Equal((0, 0), (code, await mirror.ExitCodeAsync()));
-        Assert.All([mirror.Output, printed], text => Assert.Contains("warning: the source has authentication", text, StringComparison.Ordinal));
-        Assert.Contains(aboutRevisions, printed, StringComparison.Ordinal);
+        Assert.All([mirror.Output, printed], text => Assert.Contains("warning: the source has authentication", text));
+        Assert.Contains(aboutRevisions, printed);
         await target.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = (await target.ListAsync("p/a")).Kvs![0].Lease });
         Assert.Equal("p/c", Text(Assert.Single((await target.ListAsync("p/")).Kvs!).Key));
         Assert.Single((await target.CallAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest())).Leases!);

@@ -91,11 +91,11 @@ public sealed class OperatorCaseTests
             await client.GetStream().WriteAsync("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"u8.ToArray());
         }
 
-        await cluster.HoldsAsync("the log names the client", () => Task.FromResult(node.Output.Contains("127.0.0.9", StringComparison.Ordinal)));
+        await cluster.HoldsAsync("the log names the client", () => Task.FromResult(node.Output.Contains("127.0.0.9")));
         using NodeClient other = new(node.ClientAddress);
 
         Assert.Matches("raftstore_client_connections_closed_total [1-9]", (await other.SendJsonAsync(HttpMethod.Get, "/metrics", null)).Body);
-        Assert.Contains("--connection-limit", node.Output, StringComparison.Ordinal);
+        Assert.Contains("--connection-limit", node.Output);
         leaked.ForEach(client => client.Dispose());
     }
 

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Net.Sockets;
 using System.Text.Json;
 
@@ -85,7 +84,7 @@ public sealed class PatroniTests
             if (File.Exists(file))
             {
                 // PostgreSQL has left Patroni's process tree.
-                using Process postgres = Process.GetProcessById(int.Parse(File.ReadLines(file).First(), CultureInfo.InvariantCulture));
+                using Process postgres = Process.GetProcessById(int.Parse(File.ReadLines(file).First()));
                 postgres.Kill(entireProcessTree: true);
                 File.Delete(file);
             }

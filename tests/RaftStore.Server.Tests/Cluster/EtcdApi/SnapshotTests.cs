@@ -66,7 +66,7 @@ public sealed class SnapshotTests
         Assert.True(code == 0, output);
         node.Start();
         await Eventually.HoldsAsync("the node serves", async () =>
-            (await InProcessKvctl.RunAsync("get", "k/1", "--endpoints", node.ClientAddress)).Output.Contains("Authenticate", StringComparison.Ordinal));
+            (await InProcessKvctl.RunAsync("get", "k/1", "--endpoints", node.ClientAddress)).Output.Contains("Authenticate"));
         Assert.Equal(keys, await ListAsync(node.ClientAddress, "ada:hers"));
         foreach (string line in new[] { "user add bob:his", "user grant-role bob root", "user grant-role bob app", $"snapshot save {file}" })
         {

@@ -48,7 +48,7 @@ internal sealed class InProcessLauncher : ILauncher
     private static async Task ServeAsync(ServerSettings settings, InProcessRun run)
     {
         using ILoggerFactory loggers = LoggerFactory.Create(logging => logging.AddProvider(new WriterLogger(run.Writer)).AddFilter(
-            (category, level) => level >= LogLevel.Information && category?.StartsWith("RaftStore", StringComparison.Ordinal) == true));
+            (category, level) => level >= LogLevel.Information && category?.StartsWith("RaftStore") == true));
         RaftStoreServer server;
         do
         {

@@ -58,7 +58,7 @@ internal sealed class InProcessRun : IRunningProgram
 
     public async Task<int> ExitCodeAsync(TimeSpan? deadline = null)
     {
-        await Eventually.HoldsAsync("the program ends", () => Task.FromResult(HasExited), () => Output, deadline);
+        await Eventually.HoldsAsync("the program ends", () => HasExited, () => Output, deadline);
         return _isKilled ? 128 + Signals.Kill : await _exit.WaitAsync(CancellationToken.None);
     }
 

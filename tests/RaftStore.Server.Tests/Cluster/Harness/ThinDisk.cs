@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 
 namespace RaftStore.Cluster.Tests.Harness;
 
@@ -57,7 +56,7 @@ internal sealed class ThinDisk : IDisposable
 
         // Some kernels report success if only the first pages of a request found space. A request of one page is stored whole, or fails.
         _usualRequestKiB ??= File.ReadAllText(RequestKiBPath);
-        File.WriteAllText(RequestKiBPath, (Environment.SystemPageSize >> 10).ToString(CultureInfo.InvariantCulture));
+        File.WriteAllText(RequestKiBPath, (Environment.SystemPageSize >> 10).ToString());
         using FileStream filler = new(Filler, FileMode.Create, FileAccess.Write, FileShare.None, bufferSize: 0);
         byte[] page = new byte[4096];
         page[0] = 1;
@@ -81,7 +80,7 @@ internal sealed class ThinDisk : IDisposable
     public void SlowDown(long bytesPerSecond)
     {
         string number = File.ReadAllText($"/sys/block/{Path.GetFileName(_device)}/dev").Trim();
-        File.WriteAllText(ThrottlePath, string.Create(CultureInfo.InvariantCulture, $"{number} {bytesPerSecond}"));
+        File.WriteAllText(ThrottlePath, $"{number} {bytesPerSecond}");
         _isSlow = bytesPerSecond > 0;
     }
 
@@ -97,7 +96,7 @@ internal sealed class ThinDisk : IDisposable
     {
         Requires.LoopDevices();
         Assert.SkipUnless(
-            File.Exists(ThrottlePath) && File.ReadLines("/proc/self/cgroup").Any(line => line.EndsWith(":blkio:/", StringComparison.Ordinal)),
+            File.Exists(ThrottlePath) && File.ReadLines("/proc/self/cgroup").Any(line => line.EndsWith(":blkio:/")),
             $"{ThrottlePath} is missing, or does not apply to this process.");
     }
 

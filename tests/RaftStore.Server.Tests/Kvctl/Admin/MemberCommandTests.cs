@@ -20,8 +20,8 @@ public sealed class MemberCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "member", "list");
 
         Assert.Equal(0, ran.Code);
-        string leader = Assert.Single(ran.Text.Split('\n'), line => line.Contains("leader", StringComparison.Ordinal));
-        Assert.Contains("h:11", leader, StringComparison.Ordinal);
+        string leader = Assert.Single(ran.Text.Split('\n'), line => line.Contains("leader"));
+        Assert.Contains("h:11", leader);
     }
 
     [Theory]
@@ -83,6 +83,6 @@ public sealed class MemberCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "member", "replace", "n1", "--peer", "h:4");
 
         Assert.Equal((0, ""), (ran.Code, ran.Error));
-        Assert.Contains("--join http://h:12 --peer-listen 0.0.0.0:4 --peer-advertise h:4 --insecure\n", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("--join http://h:12 --peer-listen 0.0.0.0:4 --peer-advertise h:4 --insecure\n", ran.Text);
     }
 }

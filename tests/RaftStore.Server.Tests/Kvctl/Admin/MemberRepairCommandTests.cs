@@ -70,7 +70,7 @@ public sealed class MemberRepairCommandTests
         }
 
         Assert.Equal(5, ran.Code);
-        Assert.Contains("n2 reports no progress", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("n2 reports no progress", ran.Error);
         return true;
     });
 

@@ -16,7 +16,7 @@ public sealed class QuotaCommandTests
         Assert.Equal((0, "PUT", "/v1/quotas?prefix=a"), (ran.Code, server.Requests[^1].Method, server.Requests[^1].Target));
         Assert.Equal("""{"maxBytes":10485760,"maxKeys":5}""", server.Requests[^1].BodyText);
         Assert.Matches(@"a/ +20\S* MiB +10\S* MiB +3 +- +200 %", ran.Text);
-        Assert.Contains("above its quota", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("above its quota", ran.Error);
     }
 
     [Theory]
@@ -28,7 +28,7 @@ public sealed class QuotaCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "quota", "set", prefix, "10MiB");
 
-        Assert.Equal((0, warns), (ran.Code, ran.Error.Contains("Did you mean 'a/'?", StringComparison.Ordinal)));
+        Assert.Equal((0, warns), (ran.Code, ran.Error.Contains("Did you mean 'a/'?")));
     }
 
     [Fact]
@@ -64,6 +64,6 @@ public sealed class QuotaCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, ["quota", "set", .. args]);
 
         Assert.Equal((2, 0), (ran.Code, server.Requests.Count));
-        Assert.Contains(error, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(error, ran.Error);
     }
 }

@@ -52,7 +52,7 @@ public sealed class SettingsCommandTests
 
         Assert.NotEqual(0, ran.Code);
         Assert.NotEqual(5, ran.Code);
-        Assert.Contains("D", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("D", ran.Error);
         Assert.Single(server.Requests);
     }
 

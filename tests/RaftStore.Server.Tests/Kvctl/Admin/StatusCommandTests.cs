@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json;
 using RaftStore.Kvctl.Tests.Fakes;
 
@@ -46,7 +45,7 @@ public sealed class StatusCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(slow, "status", "--timeout", "30s");
 
-        Assert.Contains("leader n1, term 4", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("leader n1, term 4", ran.Text);
     }
 
     [Fact]
@@ -74,7 +73,7 @@ public sealed class StatusCommandTests
         Shell.Ran ran = await Shell.RunAsync(one, "status");
 
         Assert.Equal((4, "kvctl: there is no leader: the cluster serves only stale reads (--consistency stale)"), (ran.Code, ran.Error.TrimEnd()));
-        Assert.Contains("no leader", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("no leader", ran.Text);
     }
 
     [Fact]
@@ -110,7 +109,7 @@ public sealed class StatusCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(one, "status", "-o", "json");
 
-        Assert.Contains("cut off from leader", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("cut off from leader", ran.Text);
     }
 
     [Fact]
@@ -122,7 +121,7 @@ public sealed class StatusCommandTests
         Shell.Ran json = await Shell.RunAsync([gone], "status", "-o", "json");
 
         Assert.Equal((4, ""), (text.Code, text.Text));
-        Assert.Contains(gone.Authority, text.Error, StringComparison.Ordinal);
+        Assert.Contains(gone.Authority, text.Error);
         Assert.Equal((4, JsonValueKind.Null), (json.Code, JsonDocument.Parse(json.Text).RootElement.GetProperty("leader").ValueKind));
     }
 
@@ -135,7 +134,7 @@ public sealed class StatusCommandTests
         Shell.Ran ran = await Shell.RunAsync(one, "status");
 
         Assert.Equal(6, ran.Code);
-        Assert.Contains("the states of n1 and n2 differ at applied index 1000", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("the states of n1 and n2 differ at applied index 1000", ran.Error);
     }
 
     [Fact]
@@ -162,8 +161,8 @@ public sealed class StatusCommandTests
         string[] lines = ran.Text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
         Assert.All(lines, line => Assert.InRange(line.Length, 1, 80));
         Assert.Equal(["member", "address", "role", "lag", "revision", "keys", "health"], Words(lines[1]).Where(word => word is not ("term" or "commit")));
-        Assert.EndsWith("healthy", lines[3], StringComparison.Ordinal);
-        Assert.EndsWith("unreachable", lines[4], StringComparison.Ordinal);
+        Assert.EndsWith("healthy", lines[3]);
+        Assert.EndsWith("unreachable", lines[4]);
     }
 
     [Fact]
@@ -181,7 +180,7 @@ public sealed class StatusCommandTests
 
         JsonElement dead = JsonDocument.Parse(status.Text).RootElement.GetProperty("members")[1];
         Assert.False(dead.TryGetProperty("lag", out _), status.Text);
-        Assert.DoesNotContain("987654321", members.Text, StringComparison.Ordinal);
+        Assert.DoesNotContain("987654321", members.Text);
     }
 
     [Theory]
@@ -213,8 +212,8 @@ public sealed class StatusCommandTests
         Shell.Ran named = await Shell.RunAsync([two.Endpoint, one.Endpoint], "status", "--cluster-id", "000000000000000c");
 
         Assert.Equal((2, 0), (ran.Code, named.Code));
-        Assert.StartsWith("cluster 000000000000000c, leader n1, term 4\n", ran.Text, StringComparison.Ordinal);
-        Assert.Contains($"{two.Endpoint.Authority} belongs to another cluster, other. ", ran.Error, StringComparison.Ordinal);
+        Assert.StartsWith("cluster 000000000000000c, leader n1, term 4\n", ran.Text);
+        Assert.Contains($"{two.Endpoint.Authority} belongs to another cluster, other. ", ran.Error);
     }
 
     [Fact]
@@ -226,9 +225,9 @@ public sealed class StatusCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(one, "member", "list");
 
-        Assert.Contains("unknown", ran.Text, StringComparison.Ordinal);
-        Assert.DoesNotContain("unreachable", ran.Text, StringComparison.Ordinal);
-        Assert.Contains("no leader responds", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("unknown", ran.Text);
+        Assert.DoesNotContain("unreachable", ran.Text);
+        Assert.Contains("no leader responds", ran.Error);
     }
 
     // Defect: the row of the dead member had the state of its replacement.
@@ -250,8 +249,8 @@ public sealed class StatusCommandTests
         Assert.Equal([("1", "healthy"), ("2", "unreachable"), ("4", "healthy")],
             JsonDocument.Parse(json.Text).RootElement.GetProperty("members").EnumerateArray()
                 .Select(member => (member.GetProperty("id").GetString(), member.GetProperty("health").GetString())));
-        Assert.All(["n2 (id 2)", "n2 (id 4)"], name => Assert.Contains(name, table.Text, StringComparison.Ordinal));
-        Assert.DoesNotContain("n1 (id", table.Text, StringComparison.Ordinal);
+        Assert.All(["n2 (id 2)", "n2 (id 4)"], name => Assert.Contains(name, table.Text));
+        Assert.DoesNotContain("n1 (id", table.Text);
     }
 
     // Defect: the member was called healthy.
@@ -270,8 +269,8 @@ public sealed class StatusCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(one, command);
 
-        string row = ran.Text.Split('\n').Single(line => line.Contains("n2 ", StringComparison.Ordinal));
-        Assert.EndsWith("receiving snapshot, 35 %", row.TrimEnd(), StringComparison.Ordinal);
+        string row = ran.Text.Split('\n').Single(line => line.Contains("n2 "));
+        Assert.EndsWith("receiving snapshot, 35 %", row.TrimEnd());
     }
 
     private static string[] Words(string line) => line.Split(' ', StringSplitOptions.RemoveEmptyEntries);
@@ -281,7 +280,7 @@ public sealed class StatusCommandTests
             bool healthy = true, int? id = null)
     {
         string leaderJson = leader is null ? "null" : $"\"{leader}\"";
-        string status = $$$"""{"id":"{{{id?.ToString(CultureInfo.InvariantCulture) ?? name[1..]}}}","name":"{{{name}}}","clusterId":"000000000000000c","role":"{{{role}}}","term":4,"leader":{{{leaderJson}}},"commitIndex":100,"appliedIndex":{{{applied}}},"revision":50,"keys":7,"stateHash":{"index":1000,"hash":"{{{hash}}}"}}""";
+        string status = $$$"""{"id":"{{{id?.ToString() ?? name[1..]}}}","name":"{{{name}}}","clusterId":"000000000000000c","role":"{{{role}}}","term":4,"leader":{{{leaderJson}}},"commitIndex":100,"appliedIndex":{{{applied}}},"revision":50,"keys":7,"stateHash":{"index":1000,"hash":"{{{hash}}}"}}""";
         return new ScriptedServer(request =>
         {
             if (request.Target == "/v1/status")

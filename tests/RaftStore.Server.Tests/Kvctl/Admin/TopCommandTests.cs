@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Admin;
@@ -13,9 +12,9 @@ public sealed class TopCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(node, "top", "--count", "2", "--interval", "10ms");
 
-        string[][] rows = [.. ran.Text.Split('\n').Where(line => line.StartsWith("  n1", StringComparison.Ordinal)).Select(Words)];
+        string[][] rows = [.. ran.Text.Split('\n').Where(line => line.StartsWith("  n1")).Select(Words)];
         Assert.Equal(2, rows.Length);
-        Assert.All(rows, row => Assert.True(long.Parse(row[2], CultureInfo.InvariantCulture) > 0));
+        Assert.All(rows, row => Assert.True(long.Parse(row[2]) > 0));
         Assert.All(rows, row => Assert.Equal(
             ["n1", "leader", "0", "0.4", "ms", "2.5", "ms", "150", "MiB", "7", "1.5", "KiB", "healthy"], [.. row[..2], .. row[3..]]));
         Assert.Equal((0, ""), (ran.Code, ran.Error));
@@ -30,7 +29,7 @@ public sealed class TopCommandTests
 
         string[] pictures = ran.Text.Split("\e[H\e[J");
         Assert.Equal((3, ""), (pictures.Length, pictures[0]));
-        Assert.All(pictures[1..], picture => Assert.StartsWith("cluster 000000000000000c, leader n1, term 4, ", picture, StringComparison.Ordinal));
+        Assert.All(pictures[1..], picture => Assert.StartsWith("cluster 000000000000000c, leader n1, term 4, ", picture));
         Assert.All(pictures[1..], picture => Assert.All(picture.Split('\n'), line => Assert.InRange(line.Length, 0, 80)));
     }
 

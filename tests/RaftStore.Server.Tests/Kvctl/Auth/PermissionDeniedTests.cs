@@ -15,7 +15,7 @@ public sealed class PermissionDeniedTests
     public async Task Command_UserSeesOnlyTheMembers_ExitsWith7(string command)
     {
         Uri? endpoint = null;
-        using ScriptedServer server = new(request => request.Target.StartsWith("/v1/cluster", StringComparison.Ordinal)
+        using ScriptedServer server = new(request => request.Target.StartsWith("/v1/cluster")
             ? Reply.Json(200, $$"""
                 {"clusterId":"c","leader":"n1","members":[{"id":"1","name":"n1","client":"{{endpoint}}"},{"id":"2","name":"n2","client":"{{endpoint}}"}]}
                 """)

@@ -32,7 +32,7 @@ public sealed class BackupCommandTests : IDisposable
         Shell.Ran ran = await RestoreAsync(options.Split(' ', StringSplitOptions.RemoveEmptyEntries));
 
         Assert.True(ran.Code == 0, ran.Error);
-        Assert.StartsWith(expected, ran.Text, StringComparison.Ordinal);
+        Assert.StartsWith(expected, ran.Text);
     }
 
     [Theory]
@@ -65,7 +65,7 @@ public sealed class BackupCommandTests : IDisposable
         source.Backup();
         string[] time = ["--time", "2026-03-01T00:00:07.5Z"];
 
-        Assert.StartsWith("restored revision 6 ", (await RestoreAsync(time)).Text, StringComparison.Ordinal);
+        Assert.StartsWith("restored revision 6 ", (await RestoreAsync(time)).Text);
 
         Directory.Delete(Data, recursive: true);
         File.Delete(next);
@@ -91,7 +91,7 @@ public sealed class BackupCommandTests : IDisposable
         source.Put(1);
         long last = source.Changes(after: 3).Revision;
         AssertRefused(await RunAsync("verify", Target), 0, $"{truncated.Name} is not needed");
-        Assert.StartsWith($"restored revision {last} ", (await RestoreAsync()).Text, StringComparison.Ordinal);
+        Assert.StartsWith($"restored revision {last} ", (await RestoreAsync()).Text);
     }
 
     [Fact]
@@ -99,7 +99,7 @@ public sealed class BackupCommandTests : IDisposable
     {
         ArchiveFile newestBackup = WriteTwoRanges();
 
-        Assert.Contains("\ngap:        revisions 7 to 8\nrestorable: revisions 9 to 11, ", (await RunAsync("list", Target)).Text, StringComparison.Ordinal);
+        Assert.Contains("\ngap:        revisions 7 to 8\nrestorable: revisions 9 to 11, ", (await RunAsync("list", Target)).Text);
         Assert.Equal(0, (await RunAsync("verify", Target)).Code);
 
         File.Delete(Path.Combine(Target, newestBackup.Path));
@@ -129,7 +129,7 @@ public sealed class BackupCommandTests : IDisposable
 
         BackupException failure = Assert.Throws<BackupException>(() => source.Archive.Restore(catalog, new RestorePoint(), _ => { }));
 
-        Assert.StartsWith($"{pruned.Path} is no longer in the target", failure.Message, StringComparison.Ordinal);
+        Assert.StartsWith($"{pruned.Path} is no longer in the target", failure.Message);
     }
 
     [Fact]
@@ -157,8 +157,8 @@ public sealed class BackupCommandTests : IDisposable
         AssertRefused(await RestoreAsync("--backup", newer.Name), 6, newer.Name);
         AssertRefused(await RunAsync("verify", Target), 6, newer.Name);
         Shell.Ran ran = await RestoreAsync();
-        Assert.StartsWith("restored revision 4 ", ran.Text, StringComparison.Ordinal);
-        Assert.Contains(newer.Name, ran.Error, StringComparison.Ordinal);
+        Assert.StartsWith("restored revision 4 ", ran.Text);
+        Assert.Contains(newer.Name, ran.Error);
     }
 
     [Theory]
@@ -329,10 +329,10 @@ public sealed class BackupCommandTests : IDisposable
         source.Changes(after: 4);
 
         AssertRefused(await RestoreAsync("--time", "2026-03-01T00:00:04.5Z"), 6, $"one of the revisions {first} to {first + 1}");
-        Assert.StartsWith("restored revision 6 ", (await RestoreAsync("--time", "2026-03-01T00:00:09.5Z")).Text, StringComparison.Ordinal);
+        Assert.StartsWith("restored revision 6 ", (await RestoreAsync("--time", "2026-03-01T00:00:09.5Z")).Text);
         Directory.Delete(Data, recursive: true);
         Shell.Ran inexact = await RestoreAsync("--time", "2026-03-01T00:00:04.5Z", "--allow-inexact");
-        Assert.StartsWith($"restored revision {first} ", inexact.Text, StringComparison.Ordinal);
+        Assert.StartsWith($"restored revision {first} ", inexact.Text);
     }
 
     private static void Change(string path, Func<byte[], byte[]> change) => File.WriteAllBytes(path, change(File.ReadAllBytes(path)));
@@ -343,7 +343,7 @@ public sealed class BackupCommandTests : IDisposable
 
     private void AssertRefused(Shell.Ran ran, int code, string error)
     {
-        Assert.Contains(error, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(error, ran.Error);
         Assert.Equal(code, ran.Code);
         Assert.False(Directory.Exists(Data));
     }

@@ -49,7 +49,7 @@ public sealed class BackupKeysTests : IDisposable
     {
         BackupException failure = Assert.Throws<BackupException>(() => Load(Encoding.UTF8.GetBytes(content)));
 
-        Assert.Contains("openssl rand -hex 32", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("openssl rand -hex 32", failure.Message);
     }
 
     [Fact]

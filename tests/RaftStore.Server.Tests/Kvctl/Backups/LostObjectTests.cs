@@ -58,7 +58,7 @@ public sealed class LostObjectTests : IDisposable
     public void Restore_AnyObjectRemovedOrDamaged_IsExactOrNamesWhatIsMissing(bool isRemoved)
     {
         int refused = 0;
-        foreach (string path in Paths.Where(path => !path.EndsWith(".verified", StringComparison.Ordinal)))
+        foreach (string path in Paths.Where(path => !path.EndsWith(".verified")))
         {
             byte[] bytes = File.ReadAllBytes(path);
             File.Delete(path);
@@ -68,7 +68,7 @@ public sealed class LostObjectTests : IDisposable
             }
 
             List<string> refusals = Refusals(_source.Archive);
-            Assert.All(refusals, why => Assert.Contains(Path.GetFileName(path), why, StringComparison.Ordinal));
+            Assert.All(refusals, why => Assert.Contains(Path.GetFileName(path), why));
             refused += refusals.Count;
             File.WriteAllBytes(path, bytes);
         }
@@ -94,7 +94,7 @@ public sealed class LostObjectTests : IDisposable
         foreach (string name in Paths.Select(path => Path.GetFileName(path)))
         {
             using BackupArchive archive = new(new FaultyTarget(_directory.FullName, hidden: "none", failing: name), "failing", keyFile: null);
-            Assert.All(Refusals(archive), why => Assert.Contains(name, why, StringComparison.Ordinal));
+            Assert.All(Refusals(archive), why => Assert.Contains(name, why));
         }
     }
 
@@ -161,7 +161,7 @@ public sealed class LostObjectTests : IDisposable
 
         public override IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before) =>
             new DirectoryInfo(Path.Combine(root, folder)).GetFiles().Select(file => (file.Name, file.Length))
-                .Where(file => IsBetween(file.Name, after, before) && !file.Name.StartsWith(hidden, StringComparison.Ordinal));
+                .Where(file => IsBetween(file.Name, after, before) && !file.Name.StartsWith(hidden));
 
         public override void Write(string path, Action<SnapshotSink> write) => throw new NotSupportedException();
 

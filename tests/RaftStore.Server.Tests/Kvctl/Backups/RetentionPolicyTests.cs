@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Backup;
 using RaftStore.Raft;
 
@@ -44,7 +43,7 @@ public sealed class RetentionPolicyTests
 
         Take(policy, Hours(Monday.AddYears(years), 5));
 
-        Assert.EndsWith("03-03 23, 03-04 23, 03-02 04", Describe(_kept), StringComparison.Ordinal);
+        Assert.EndsWith("03-03 23, 03-04 23, 03-02 04", Describe(_kept));
     }
 
     [Theory]
@@ -64,7 +63,7 @@ public sealed class RetentionPolicyTests
     private static IEnumerable<DateTime> Hours(DateTime start, int count) => Enumerable.Range(0, count).Select(hour => start.AddHours(hour));
 
     private static string Describe(IEnumerable<ArchiveFile> backups) =>
-        string.Join(", ", backups.Select(backup => backup.Time.ToString("MM-dd HH", CultureInfo.InvariantCulture)));
+        string.Join(", ", backups.Select(backup => backup.Time.ToString("MM-dd HH")));
 
     private void Take(RetentionPolicy policy, IEnumerable<DateTime> times)
     {

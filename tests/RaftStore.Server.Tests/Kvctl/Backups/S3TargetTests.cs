@@ -98,7 +98,7 @@ public sealed class S3TargetTests : IDisposable
         {
             using S3Target target = Open(s3);
             target.Delete("a/file");
-        }), StringComparison.Ordinal);
+        }));
     });
 
     [Theory]
@@ -114,7 +114,7 @@ public sealed class S3TargetTests : IDisposable
         await RunAsync(ca.IssueFiles("s3", address, isExpired), s3 =>
         {
             using S3Target target = Open(s3);
-            Assert.Contains(error, Failure(() => target.Delete("a/file")), StringComparison.Ordinal);
+            Assert.Contains(error, Failure(() => target.Delete("a/file")));
         });
     }
 
@@ -125,10 +125,10 @@ public sealed class S3TargetTests : IDisposable
         File.Copy(other.CaFile, CaPath, overwrite: true);
         File.WriteAllText(TokenPath, "expired");
         using S3Target target = Open(s3);
-        Assert.Contains($"unknown CA. Add that CA to {CaPath}", Failure(() => target.Delete("a/file")), StringComparison.Ordinal);
+        Assert.Contains($"unknown CA. Add that CA to {CaPath}", Failure(() => target.Delete("a/file")));
 
         File.AppendAllText(CaPath, File.ReadAllText(_ca.CaFile));
-        Assert.Contains("403 AccessDenied", Failure(() => target.Delete("a/file")), StringComparison.Ordinal);
+        Assert.Contains("403 AccessDenied", Failure(() => target.Delete("a/file")));
 
         File.WriteAllText(TokenPath, FakeS3.Token);
         target.Delete("a/file");
@@ -141,7 +141,7 @@ public sealed class S3TargetTests : IDisposable
     {
         Shell.Ran ran = await Shell.RunAsync(["backup", "list", target, "--s3-version-at", time], [], isTerminal: false, _ => null);
 
-        Assert.Contains(error, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(error, ran.Error);
         Assert.Equal(2, ran.Code);
     }
 

@@ -172,8 +172,8 @@ public sealed class BenchCommandTests
     {
         string table = await TableAsync(isTerminal: false);
 
-        Assert.Contains("servers µs/op", table, StringComparison.Ordinal);
-        Assert.DoesNotContain("?", table, StringComparison.Ordinal);
+        Assert.Contains("servers µs/op", table);
+        Assert.DoesNotContain("?", table);
     }
 
     [Fact]
@@ -181,7 +181,7 @@ public sealed class BenchCommandTests
     {
         string table = await TableAsync(isTerminal: true);
 
-        Assert.Contains("servers µs/op", table, StringComparison.Ordinal);
+        Assert.Contains("servers µs/op", table);
         Assert.All(table.Split('\n'), line => Assert.InRange(line.Length, 0, 80));
     }
 
@@ -191,7 +191,7 @@ public sealed class BenchCommandTests
         Shell.Ran ran = await Shell.RunAsync([ScriptedServer.RefusingEndpoint()], "bench", "put");
 
         Assert.Equal((4, ""), (ran.Code, ran.Text));
-        Assert.Contains("no endpoint accepts a connection", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("no endpoint accepts a connection", ran.Error);
     }
 
     [Fact]
@@ -202,7 +202,7 @@ public sealed class BenchCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "bench", "get", "--keys", "3", "--clients", "1", "--timeout", "10s");
 
         Assert.Equal(4, ran.Code);
-        Assert.Contains("could not be written", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("could not be written", ran.Error);
     }
 
     [Theory]
@@ -236,7 +236,7 @@ public sealed class BenchCommandTests
         {
             ran = await Shell.RunAsync(["bench", "put", "--target", "null", "--clients", "1", "--duration", ShortRuns.Text(time), "--warmup", "0s",
                 "--endpoints", server.Endpoint.ToString(), "--pids", $"{Environment.ProcessId}"], [], isTerminal, _ => null);
-            return !ran.Error.Contains("no request succeeded", StringComparison.Ordinal);
+            return !ran.Error.Contains("no request succeeded");
         });
         Assert.Equal(0, ran.Code);
         return ran.Text;

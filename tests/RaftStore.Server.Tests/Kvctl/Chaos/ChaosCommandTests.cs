@@ -83,9 +83,9 @@ public sealed class ChaosCommandTests : IDisposable
         Shell.Ran ran = await RunAsync("stall", "n1", "1s");
 
         Assert.Equal((4, ""), (ran.Code, ran.Text));
-        Assert.Contains("kvctl: n1: ", ran.Error, StringComparison.Ordinal);
-        Assert.Contains("nothing was changed", ran.Error, StringComparison.Ordinal);
-        Assert.DoesNotContain("in force", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("kvctl: n1: ", ran.Error);
+        Assert.Contains("nothing was changed", ran.Error);
+        Assert.DoesNotContain("in force", ran.Error);
     }
 
     [Fact]
@@ -96,8 +96,8 @@ public sealed class ChaosCommandTests : IDisposable
         Shell.Ran ran = await RunAsync("delay", "100ms");
 
         Assert.Equal((4, ""), (ran.Code, ran.Text));
-        Assert.Contains("the other faults are in place", ran.Error, StringComparison.Ordinal);
-        Assert.Contains("\"delayMs\":100", Asked(3), StringComparison.Ordinal);
+        Assert.Contains("the other faults are in place", ran.Error);
+        Assert.Contains("\"delayMs\":100", Asked(3));
     }
 
     [Theory]
@@ -113,7 +113,7 @@ public sealed class ChaosCommandTests : IDisposable
         Shell.Ran ran = await RunAsync(words);
 
         Assert.Equal((2, ""), (ran.Code, ran.Text));
-        Assert.Contains(said, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(said, ran.Error);
         Assert.All(_nodes, node => Assert.Empty(node.Requests));
     }
 
@@ -136,7 +136,7 @@ public sealed class ChaosCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync([alone.Endpoint], ["chaos", .. words, "--timeout", "5s"]);
 
         Assert.Equal((2, ""), (ran.Code, ran.Text));
-        Assert.Contains("x1 is the only node: " + said, ran.Error, StringComparison.Ordinal);
+        Assert.Contains("x1 is the only node: " + said, ran.Error);
         Assert.DoesNotContain(alone.Requests, request => request.Method == "POST");
     }
 
@@ -171,7 +171,7 @@ public sealed class ChaosCommandTests : IDisposable
         Shell.Ran ran = await RunAsync(words);
 
         Assert.Equal((2, ""), (ran.Code, ran.Text));
-        Assert.Contains(said, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(said, ran.Error);
         Assert.All([1, 2, 3], number => Assert.Equal("", Asked(number)));
     }
 

@@ -27,7 +27,7 @@ public sealed class CheckCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync([ScriptedServer.RefusingEndpoint()], ["check", .. arguments.Split(' ')]);
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains(named, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(named, ran.Error);
     }
 
     [Fact]
@@ -50,15 +50,15 @@ public sealed class CheckCommandTests : IDisposable
         });
 
         Shell.Ran ran = await Shell.RunAsync(server, "check", "--duration", "1s", "--timeout", ShortRuns.Text(time * 5), "--report", _report);
-        if (server.Requests.Count < 2 || ran.Error.Contains("in time", StringComparison.Ordinal))
+        if (server.Requests.Count < 2 || ran.Error.Contains("in time"))
         {
             // If check never asks again while it waits for an election, the test fails.
             return false;
         }
 
         Assert.Equal((4, 0), (ran.Code, writes));
-        Assert.Contains("there is no leader", ran.Error, StringComparison.Ordinal);
-        Assert.Contains("kvctl status", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("there is no leader", ran.Error);
+        Assert.Contains("kvctl status", ran.Error);
         return true;
     });
 
@@ -69,7 +69,7 @@ public sealed class CheckCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--chaos", "partition", "--report", _report);
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains("--enable-fault-injection", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("--enable-fault-injection", ran.Error);
         Assert.Equal(0, store.Keys);
     }
 
@@ -81,7 +81,7 @@ public sealed class CheckCommandTests : IDisposable
             [store.Endpoint], "check", "--duration", "300ms", "--rate", "100", "--chaos", "kill", "--cluster-script", "/usr/bin/false", "--report", _report);
 
         Assert.Equal(4, ran.Code);
-        Assert.Contains("none of the requested faults happened", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("none of the requested faults happened", ran.Text);
     }
 
     // Defect: it stopped sending silently, and reported the rest of the run as a time without a write.
@@ -93,7 +93,7 @@ public sealed class CheckCommandTests : IDisposable
             .WaitAsync(TimeSpan.FromMinutes(5));
 
         Assert.True(ran.Code == 0, ran.Error + ran.Text);
-        Assert.Contains("with 200 operations", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("with 200 operations", ran.Text);
     }
 
     [Fact]
@@ -108,8 +108,8 @@ public sealed class CheckCommandTests : IDisposable
         Assert.Equal("linearizable", json.GetProperty("verdict").GetString());
         Assert.True(json.GetProperty("answered").GetInt32() > 50, ran.Text);
         Assert.Equal("aa", json.GetProperty("stateHash").GetProperty("n1").GetString());
-        Assert.Contains("linearizable, and all nodes have the same state", await File.ReadAllTextAsync(_report), StringComparison.Ordinal);
-        Assert.Contains("succeeded, ", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("linearizable, and all nodes have the same state", await File.ReadAllTextAsync(_report));
+        Assert.Contains("succeeded, ", ran.Error);
         Assert.Equal(0, store.Keys);
     }
 
@@ -120,8 +120,8 @@ public sealed class CheckCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], "check", "--duration", "1h", "--clients", "4", "--max-operations", "500", "--report", _report);
 
         Assert.Equal(6, ran.Code);
-        Assert.StartsWith("linearizable, but a watch missed a write", ran.Text, StringComparison.Ordinal);
-        Assert.Contains("the watch missed revision", ran.Text, StringComparison.Ordinal);
+        Assert.StartsWith("linearizable, but a watch missed a write", ran.Text);
+        Assert.Contains("the watch missed revision", ran.Text);
     }
 
     [Fact]
@@ -133,10 +133,10 @@ public sealed class CheckCommandTests : IDisposable
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(ran.Output);
         Assert.Equal("states-unknown", json.GetProperty("verdict").GetString());
-        Assert.Contains(json.GetProperty("troubles").EnumerateArray(), problem => problem.GetString()!.StartsWith("n2 is left out", StringComparison.Ordinal));
+        Assert.Contains(json.GetProperty("troubles").EnumerateArray(), problem => problem.GetString()!.StartsWith("n2 is left out"));
         string page = await File.ReadAllTextAsync(_report);
-        Assert.Contains("n2 is left out", page, StringComparison.Ordinal);
-        Assert.DoesNotContain("have the same state", page, StringComparison.Ordinal);
+        Assert.Contains("n2 is left out", page);
+        Assert.DoesNotContain("have the same state", page);
     }
 
     [Fact]
@@ -146,15 +146,15 @@ public sealed class CheckCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync([store.Endpoint], ["check", .. ShortRun, "--report", _report]);
 
         Assert.True(ran.Code == 0, ran.Error + ran.Text);
-        Assert.StartsWith("linearizable, and all voters have the same state", ran.Text, StringComparison.Ordinal);
-        Assert.Contains("n2, a learner, is left out", ran.Text, StringComparison.Ordinal);
-        Assert.Contains("n2, a learner, is left out", await File.ReadAllTextAsync(_report), StringComparison.Ordinal);
+        Assert.StartsWith("linearizable, and all voters have the same state", ran.Text);
+        Assert.Contains("n2, a learner, is left out", ran.Text);
+        Assert.Contains("n2, a learner, is left out", await File.ReadAllTextAsync(_report));
     }
 
     [Fact]
     public async Task Check_LearnerWithAnotherState_ExitsWith6()
     {
-        using ScriptedServer learner = new(request => request.Target.StartsWith("/v1/status", StringComparison.Ordinal)
+        using ScriptedServer learner = new(request => request.Target.StartsWith("/v1/status")
             ? Reply.Json(200, """{"name":"n2","appliedIndex":7,"version":"0","stateHash":{"index":7,"hash":"bb"}}""")
             : request.Method == "GET" ? Reply.Json(404, "{}", "RaftStore-Revision: 0") : Reply.Problem(503, "no-leader", "not-applied"));
         using FaultyStore store = new(_ => false,
@@ -176,7 +176,7 @@ public sealed class CheckCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync([server.Endpoint], "check", "--report", _report);
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains("not a safe argument for a script", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("not a safe argument for a script", ran.Error);
     }
 
     [Fact]
@@ -191,8 +191,8 @@ public sealed class CheckCommandTests : IDisposable
         Shell.Ran ran = await running;
 
         Assert.True(ran.Code == 0, ran.Error + ran.Text);
-        Assert.Contains("interrupted after", ran.Text, StringComparison.Ordinal);
-        Assert.Contains("interrupted after", await File.ReadAllTextAsync(_report), StringComparison.Ordinal);
+        Assert.Contains("interrupted after", ran.Text);
+        Assert.Contains("interrupted after", await File.ReadAllTextAsync(_report));
         Assert.Equal(0, store.Keys);
     }
 
@@ -204,10 +204,10 @@ public sealed class CheckCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunUntilAsync([store.Endpoint], "waiting for n2", ["check", .. ShortRun, "--report", _report]);
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
-        Assert.Contains("check: waiting for n2 to serve reads", ran.Error, StringComparison.Ordinal);
-        Assert.Contains("interrupted while waiting for n2 to serve reads", ran.Text, StringComparison.Ordinal);
-        Assert.Contains("interrupted while waiting for n2 to serve reads", await File.ReadAllTextAsync(_report), StringComparison.Ordinal);
-        Assert.Contains("could not be compared", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("check: waiting for n2 to serve reads", ran.Error);
+        Assert.Contains("interrupted while waiting for n2 to serve reads", ran.Text);
+        Assert.Contains("interrupted while waiting for n2 to serve reads", await File.ReadAllTextAsync(_report));
+        Assert.Contains("could not be compared", ran.Text);
         Assert.Equal(0, store.Keys);
     }
 
@@ -222,7 +222,7 @@ public sealed class CheckCommandTests : IDisposable
         File.Delete(script);
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains("there is no cluster here (kill)", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("there is no cluster here (kill)", ran.Error);
         Assert.Equal(0, store.Keys);
     }
 
@@ -244,12 +244,12 @@ public sealed class CheckCommandTests : IDisposable
             "--report", _report);
 
         Assert.True(ran.Code == 6, ran.Error + ran.Text);
-        Assert.StartsWith("not linearizable", ran.Text, StringComparison.Ordinal);
-        Assert.Contains("No order explains these", ran.Text, StringComparison.Ordinal);
+        Assert.StartsWith("not linearizable", ran.Text);
+        Assert.Contains("No order explains these", ran.Text);
         string page = await File.ReadAllTextAsync(_report);
-        Assert.Contains("not linearizable", page, StringComparison.Ordinal);
-        Assert.Contains("No order explains these", page, StringComparison.Ordinal);
-        Assert.Contains(" piece\"", page, StringComparison.Ordinal);
-        Assert.Contains("reads &#39;check/", page, StringComparison.Ordinal);
+        Assert.Contains("not linearizable", page);
+        Assert.Contains("No order explains these", page);
+        Assert.Contains(" piece\"", page);
+        Assert.Contains("reads &#39;check/", page);
     }
 }

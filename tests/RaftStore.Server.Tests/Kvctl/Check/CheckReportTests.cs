@@ -26,12 +26,12 @@ public sealed class CheckReportTests
             Put("c", 3) with { Outcome = OperationOutcome.NotApplied, Changed = false }], 10);
         string page = CheckReport.ToPage(summary);
 
-        Assert.Contains("linearizable, and all nodes have the same state", page, StringComparison.Ordinal);
-        Assert.Contains("pause &lt;n1&gt;, 2.0 s to 4.0 s", page, StringComparison.Ordinal);
-        Assert.Contains("kvctl check --report &lt;x&gt;", page, StringComparison.Ordinal);
-        Assert.Contains("1 without a response</title>", page, StringComparison.Ordinal);
-        Assert.Contains("longest time without a write: 9000 ms", page, StringComparison.Ordinal);
-        Assert.DoesNotContain("<n1>", page, StringComparison.Ordinal);
+        Assert.Contains("linearizable, and all nodes have the same state", page);
+        Assert.Contains("pause &lt;n1&gt;, 2.0 s to 4.0 s", page);
+        Assert.Contains("kvctl check --report &lt;x&gt;", page);
+        Assert.Contains("1 without a response</title>", page);
+        Assert.Contains("longest time without a write: 9000 ms", page);
+        Assert.DoesNotContain("<n1>", page);
         Assert.DoesNotContain("<script", page, StringComparison.OrdinalIgnoreCase);
         XElement.Parse(CheckCharts.Svg(summary));
     }
@@ -43,11 +43,11 @@ public sealed class CheckReportTests
         string page = CheckReport.ToPage(summary);
 
         XElement.Parse(CheckCharts.Svg(summary));
-        Assert.Contains("n2 leads term 6 from 5.0 s", page, StringComparison.Ordinal);
-        Assert.Contains("<b>1</b><span>elections</span>", page, StringComparison.Ordinal);
-        Assert.Contains("leaders: n<1>, n2\n", CheckReport.ToText(summary), StringComparison.Ordinal);
-        Assert.Contains("""{"name":"n2","term":6,"fromMs":5000}""", CheckReport.ToJson(summary), StringComparison.Ordinal);
-        Assert.DoesNotContain("n<1>", page, StringComparison.Ordinal);
+        Assert.Contains("n2 leads term 6 from 5.0 s", page);
+        Assert.Contains("<b>1</b><span>elections</span>", page);
+        Assert.Contains("leaders: n<1>, n2\n", CheckReport.ToText(summary));
+        Assert.Contains("""{"name":"n2","term":6,"fromMs":5000}""", CheckReport.ToJson(summary));
+        Assert.DoesNotContain("n<1>", page);
     }
 
     [Fact]
@@ -55,9 +55,9 @@ public sealed class CheckReportTests
     {
         Operation read = Put("a", 2) with { Kind = OperationKind.Get, Outcome = OperationOutcome.NotApplied };
 
-        Assert.Contains("Not every request succeeded", CheckReport.ToPage(Summary([Put("a", 1), read], 10)), StringComparison.Ordinal);
-        Assert.DoesNotContain("Not every request succeeded", CheckReport.ToPage(Summary([Put("a", 1)], 10)), StringComparison.Ordinal);
-        Assert.Contains("Linearizable means", CheckReport.ToPage(Summary([Put("a", 1)], 10)), StringComparison.Ordinal);
+        Assert.Contains("Not every request succeeded", CheckReport.ToPage(Summary([Put("a", 1), read], 10)));
+        Assert.DoesNotContain("Not every request succeeded", CheckReport.ToPage(Summary([Put("a", 1)], 10)));
+        Assert.Contains("Linearizable means", CheckReport.ToPage(Summary([Put("a", 1)], 10)));
     }
 
     [Fact]
@@ -65,8 +65,8 @@ public sealed class CheckReportTests
     {
         string svg = CheckCharts.Svg(Summary([.. Enumerable.Range(0, 6233).Select(i => Put($"v{i}", 1))], 10));
 
-        Assert.Contains(">10,000</text>", svg, StringComparison.Ordinal);
-        Assert.Contains(">5,000</text>", svg, StringComparison.Ordinal);
+        Assert.Contains(">10,000</text>", svg);
+        Assert.Contains(">5,000</text>", svg);
     }
 
     [Theory]
@@ -86,14 +86,14 @@ public sealed class CheckReportTests
         CheckSummary good = Summary([Put("a", 1)], 2);
         CheckSummary differ = good with { States = new StateComparison(false, 7, new Dictionary<string, string> { ["n1"] = "aa", ["n2"] = "bb" }, null) };
         Assert.Equal(("states-differ", false), (differ.Verdict, differ.IsSuccess));
-        Assert.Contains("the nodes have different states", CheckReport.ToText(differ), StringComparison.Ordinal);
-        Assert.Contains("<code>bb</code>", CheckReport.ToPage(differ), StringComparison.Ordinal);
+        Assert.Contains("the nodes have different states", CheckReport.ToText(differ));
+        Assert.Contains("<code>bb</code>", CheckReport.ToPage(differ));
         CheckSummary unknown = good with { States = new StateComparison(null, 0, new Dictionary<string, string>(), "n2 does not respond") };
         Assert.Equal(("states-unknown", false), (unknown.Verdict, unknown.IsSuccess));
-        Assert.Contains("n2 does not respond", CheckReport.ToText(unknown), StringComparison.Ordinal);
+        Assert.Contains("n2 does not respond", CheckReport.ToText(unknown));
         CheckSummary undecided = good with { Result = good.Result with { Verdict = Verdict.GaveUp, KeysGivenUp = ["k"] } };
         Assert.Equal(("undecided", false), (undecided.Verdict, undecided.IsSuccess));
-        Assert.Contains("took too long for k", CheckReport.ToPage(undecided), StringComparison.Ordinal);
+        Assert.Contains("took too long for k", CheckReport.ToPage(undecided));
     }
 
     [Fact]
@@ -102,12 +102,11 @@ public sealed class CheckReportTests
         CheckSummary calm = Summary([Put("a", 1)], 2) with { Faults = [] };
 
         Assert.Equal(("linearizable", true), (calm.Verdict, calm.IsSuccess));
-        Assert.StartsWith("linearizable, and all nodes have the same state; but none of the requested faults happened\n", CheckReport.ToText(calm),
-            StringComparison.Ordinal);
-        Assert.Contains("same state; but none of the requested faults happened</span></h1>", CheckReport.ToPage(calm), StringComparison.Ordinal);
-        Assert.Contains("None of the requested faults happened: pause.", CheckReport.ToJson(calm), StringComparison.Ordinal);
+        Assert.StartsWith("linearizable, and all nodes have the same state; but none of the requested faults happened\n", CheckReport.ToText(calm));
+        Assert.Contains("same state; but none of the requested faults happened</span></h1>", CheckReport.ToPage(calm));
+        Assert.Contains("None of the requested faults happened: pause.", CheckReport.ToJson(calm));
         CheckSummary unasked = calm with { Options = calm.Options with { Faults = [] } };
-        Assert.DoesNotContain("requested faults", CheckReport.ToText(unasked), StringComparison.Ordinal);
+        Assert.DoesNotContain("requested faults", CheckReport.ToText(unasked));
     }
 
     [Fact]
@@ -116,7 +115,7 @@ public sealed class CheckReportTests
         Operation stale = Put("x", 6) with { Kind = OperationKind.Get, Value = "a", InvokedAt = 6 * Second, Changed = false };
         JsonElement json = JsonSerializer.Deserialize<JsonElement>(CheckReport.ToJson(Summary([Put("a", 1), Put("b", 3), stale], 10)));
         Assert.Equal("not-linearizable", json.GetProperty("verdict").GetString());
-        Assert.Contains("found 'a'", json.GetProperty("violations")[0].GetProperty("text").GetString(), StringComparison.Ordinal);
+        Assert.Contains("found 'a'", json.GetProperty("violations")[0].GetProperty("text").GetString());
         Assert.Equal(3, json.GetProperty("operations").GetInt32());
     }
 

@@ -24,7 +24,7 @@ public sealed class CoordinationCheckTests : IDisposable
         foreach (string report in new[] { ran.Text, await File.ReadAllTextAsync(_report) })
         {
             Assert.All([.. Violations, "a lease, a session, a lock or a quota broke a rule", "lock grants"],
-                (string words) => Assert.Contains(words, report, StringComparison.Ordinal));
+                (string words) => Assert.Contains(words, report));
         }
 
         Assert.Equal(["1", "2", "3"], _revoked.Order(StringComparer.Ordinal));
@@ -66,7 +66,7 @@ public sealed class CoordinationCheckTests : IDisposable
             case ("POST", ["locks", ..]) when !_isLockTaken:
                 _isLockTaken = true;
                 return Reply.Json(200, """{"token":9,"lease":"3"}""");
-            case ("POST", ["txn"]) when request.BodyText.Contains("\"lease\"", StringComparison.Ordinal):
+            case ("POST", ["txn"]) when request.BodyText.Contains("\"lease\""):
                 return Reply.Json(200, "{}");
             case ("DELETE", ["leases", var id]):
                 _revoked.Add(id);

@@ -29,7 +29,7 @@ public sealed class FaultDriverTests : IDisposable
 
         Assert.Empty(driver.Spans);
         Assert.Equal(2, driver.Problems.Count());
-        Assert.All(driver.Problems, problem => Assert.StartsWith("stall n1 could not be done: ", problem, StringComparison.Ordinal));
+        Assert.All(driver.Problems, problem => Assert.StartsWith("stall n1 could not be done: ", problem));
     }
 
     [Fact]
@@ -40,8 +40,8 @@ public sealed class FaultDriverTests : IDisposable
         using ScriptedServer refusing = new(request => request.Method == "POST" ? Reply.Problem(404, "not-found", null) : Reply.Json(200, NoFaults));
         using FaultDriver driver = await RunAsync(FaultKind.Partition, [well.Endpoint, refusing.Endpoint], stop);
 
-        Assert.EndsWith(" (only at n1)", Assert.Single(driver.Spans).What, StringComparison.Ordinal);
-        Assert.Contains(" could not be done except at n1: ", Assert.Single(driver.Problems), StringComparison.Ordinal);
+        Assert.EndsWith(" (only at n1)", Assert.Single(driver.Spans).What);
+        Assert.Contains(" could not be done except at n1: ", Assert.Single(driver.Problems));
     }
 
     [Fact]
@@ -54,7 +54,7 @@ public sealed class FaultDriverTests : IDisposable
         using FaultDriver driver = await RunAsync(FaultKind.Zone, [node.Endpoint, second.Endpoint, third.Endpoint], stop);
 
         Assert.Equal("z0 (n1, n3)", Assert.Single(driver.Spans).What);
-        Assert.Contains("\"to\":[\"n2\"]", System.Text.Encoding.UTF8.GetString(third.Requests[0].Body), StringComparison.Ordinal);
+        Assert.Contains("\"to\":[\"n2\"]", System.Text.Encoding.UTF8.GetString(third.Requests[0].Body));
     }
 
     [Fact]
@@ -66,7 +66,7 @@ public sealed class FaultDriverTests : IDisposable
 
         Assert.Null(driver.Refusal);
         Assert.Single(driver.Spans);
-        Assert.Contains("out of order", driver.Problems.First(), StringComparison.Ordinal);
+        Assert.Contains("out of order", driver.Problems.First());
     }
 
     [Fact]
@@ -78,9 +78,9 @@ public sealed class FaultDriverTests : IDisposable
         using FaultDriver driver = await RunAsync(FaultKind.Kill, [ScriptedServer.RefusingEndpoint()], stop, log);
 
         Assert.NotNull(driver.Refusal);
-        string problem = Assert.Single(driver.Problems, problem => problem.StartsWith("kill n1 could not be undone", StringComparison.Ordinal));
-        Assert.Contains("no start", problem, StringComparison.Ordinal);
-        Assert.Contains(problem, log.ToString(), StringComparison.Ordinal);
+        string problem = Assert.Single(driver.Problems, problem => problem.StartsWith("kill n1 could not be undone"));
+        Assert.Contains("no start", problem);
+        Assert.Contains(problem, log.ToString());
     }
 
     private static Reply StopAnd(CancellationTokenSource stop, Reply reply)

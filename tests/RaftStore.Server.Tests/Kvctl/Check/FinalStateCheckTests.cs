@@ -49,8 +49,8 @@ public sealed class FinalStateCheckTests
 
         Assert.Equal((null, "n1 does not respond"), (states.AreEqual, states.Problem));
         Assert.Equal(["n1 did not serve reads again"], finalReads.Problems);
-        Assert.Equal(options.Keys, well.Requests.Count(request => request.Target.StartsWith("/v1/kv/", StringComparison.Ordinal)));
-        Assert.Contains("waiting for n1 to serve reads", error.ToString(), StringComparison.Ordinal);
+        Assert.Equal(options.Keys, well.Requests.Count(request => request.Target.StartsWith("/v1/kv/")));
+        Assert.Contains("waiting for n1 to serve reads", error.ToString());
         return true;
     });
 

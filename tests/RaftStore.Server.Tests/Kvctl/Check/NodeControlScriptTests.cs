@@ -41,7 +41,7 @@ public sealed class NodeControlScriptTests : IDisposable
     {
         await WriteAsync("#!/nowhere/at/all\n", Executable);
 
-        Assert.StartsWith($"{_path} kill n1: ", (await NodeControlScript.RunAsync(_path, "kill", Node)).Error, StringComparison.Ordinal);
+        Assert.StartsWith($"{_path} kill n1: ", (await NodeControlScript.RunAsync(_path, "kill", Node)).Error);
     }
 
     [Fact]

@@ -52,7 +52,7 @@ public sealed class ContextCommandTests : IDisposable
         Assert.Equal(0, (await RunAsync("get", "k", "--endpoints", server.Endpoint.Authority)).Code);
         string? Environment(string name) => name == "HOME" ? _home : name == "KVCTL_ENDPOINTS" ? server.Endpoint.Authority : null;
         Assert.Equal(0, (await Shell.RunAsync(["get", "k"], [], false, Environment)).Code);
-        Assert.Contains("KVCTL_ENDPOINTS is set", (await Shell.RunAsync(["context", "use", "prod"], [], false, Environment)).Error, StringComparison.Ordinal);
+        Assert.Contains("KVCTL_ENDPOINTS is set", (await Shell.RunAsync(["context", "use", "prod"], [], false, Environment)).Error);
     }
 
     // Defect: a link into a directory of dotfiles was replaced by a file.
@@ -67,7 +67,7 @@ public sealed class ContextCommandTests : IDisposable
         Assert.Equal(0, (await RunAsync("context", "add", "prod", "--endpoints", server.Endpoint.Authority)).Code);
 
         Assert.Equal(real, new FileInfo(File).LinkTarget);
-        Assert.Contains("prod", await System.IO.File.ReadAllTextAsync(real), StringComparison.Ordinal);
+        Assert.Contains("prod", await System.IO.File.ReadAllTextAsync(real));
     }
 
     [Fact]
@@ -77,7 +77,7 @@ public sealed class ContextCommandTests : IDisposable
 
         Assert.Equal(0, (await RunAsync("context", "remove", "prod")).Code);
         Assert.Equal(2, (await RunAsync("context", "remove", "prod")).Code);
-        Assert.Contains("no cluster is saved", (await RunAsync("context", "list")).Error, StringComparison.Ordinal);
+        Assert.Contains("no cluster is saved", (await RunAsync("context", "list")).Error);
     }
 
     [Fact]
@@ -97,7 +97,7 @@ public sealed class ContextCommandTests : IDisposable
 
         await RunAsync("context", "use", "prod");
 
-        Assert.Contains("/x.pem", await System.IO.File.ReadAllTextAsync(File), StringComparison.Ordinal);
+        Assert.Contains("/x.pem", await System.IO.File.ReadAllTextAsync(File));
     }
 
     [Fact]
@@ -109,7 +109,7 @@ public sealed class ContextCommandTests : IDisposable
         Shell.Ran ran = await RunAsync("get", "k");
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains($"correct or remove {File}", ran.Error, StringComparison.Ordinal);
+        Assert.Contains($"correct or remove {File}", ran.Error);
     }
 
     // Defect: it said "Could not find file '/proc/nope'".
@@ -120,7 +120,7 @@ public sealed class ContextCommandTests : IDisposable
             name => name == "XDG_CONFIG_HOME" ? "/proc/nope" : null);
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains("there is no directory /proc/nope/kvctl; set XDG_CONFIG_HOME", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("there is no directory /proc/nope/kvctl; set XDG_CONFIG_HOME", ran.Error);
     }
 
     private static ScriptedServer Cluster() => new(request => request.Target == "/v1/status"

@@ -25,9 +25,9 @@ public sealed class DebugCommandTests : IDisposable
 
         Dictionary<string, string> files = Tarball.ReadTexts(_path);
         Assert.Equal(0, ran.Code);
-        Assert.Contains("The last backup of n1 failed: (redacted)", files["raftstore-debug/doctor.txt"], StringComparison.Ordinal);
-        Assert.Contains("\"name\":\"n2\"", files["raftstore-debug/members/2-n2/status.json"], StringComparison.Ordinal);
-        Assert.All(files, file => Assert.DoesNotContain("PLANTED", file.Value, StringComparison.Ordinal));
+        Assert.Contains("The last backup of n1 failed: (redacted)", files["raftstore-debug/doctor.txt"]);
+        Assert.Contains("\"name\":\"n2\"", files["raftstore-debug/members/2-n2/status.json"]);
+        Assert.All(files, file => Assert.DoesNotContain("PLANTED", file.Value));
     }
 
     [Fact]
@@ -39,7 +39,7 @@ public sealed class DebugCommandTests : IDisposable
 
         string manifest = Tarball.ReadTexts(_path)["raftstore-debug/manifest.json"];
         Assert.All(["n3: no response", "members/1-n1/settings.json: permission denied"],
-            part => Assert.All([manifest, ran.Error], text => Assert.Contains(part, text, StringComparison.Ordinal)));
+            part => Assert.All([manifest, ran.Error], text => Assert.Contains(part, text)));
     }
 
     [Fact]
@@ -49,7 +49,7 @@ public sealed class DebugCommandTests : IDisposable
 
         await _cluster.RunAsync("debug", "bundle", _path);
 
-        Assert.All(Tarball.ReadTexts(_path).Keys, name => Assert.DoesNotContain("..", name, StringComparison.Ordinal));
+        Assert.All(Tarball.ReadTexts(_path).Keys, name => Assert.DoesNotContain("..", name));
     }
 
     [Fact]

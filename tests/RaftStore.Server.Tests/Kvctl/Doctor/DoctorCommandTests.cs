@@ -96,14 +96,14 @@ public sealed class DoctorCommandTests : IDisposable
     public async Task Doctor_HealthyCluster_PassesEveryRowOfTheChecklistAndOnlyReads()
     {
         string[] page = await File.ReadAllLinesAsync(Path.Combine(Repository.Root, "docs", "production-checklist.md"));
-        string[] checklist = [.. page.Where(line => line.StartsWith("| `", StringComparison.Ordinal)).Select(line => line.Split('`')[1])];
+        string[] checklist = [.. page.Where(line => line.StartsWith("| `")).Select(line => line.Split('`')[1])];
 
         Shell.Ran ran = await _cluster.RunAsync("doctor", "--strict");
 
         Assert.True(ran.Code == 0, ran.Text);
         Assert.NotEmpty(checklist);
         Assert.Equal(checklist,
-            ran.Text.Split('\n').Where(line => line.StartsWith("ok ", StringComparison.Ordinal)).Select(line => line[2..].TrimStart().Split(' ')[0]));
+            ran.Text.Split('\n').Where(line => line.StartsWith("ok ")).Select(line => line[2..].TrimStart().Split(' ')[0]));
         Assert.All(_cluster.Requests, request => Assert.Equal("GET", request.Method));
     }
 
@@ -118,9 +118,9 @@ public sealed class DoctorCommandTests : IDisposable
         Shell.Ran doctor = await _cluster.RunAsync("doctor", "--strict"), status = await _cluster.RunAsync("status", "-o", "json");
 
         Assert.Equal((0, 0), (doctor.Code, status.Code));
-        Assert.Equal(isStandby, doctor.Text.Contains("unpromoted standby for the prefix 'p/'", StringComparison.Ordinal));
-        Assert.Equal(isStandby, status.Error.Contains("do not expire. To change that, run kvctl mirror promote --prefix p/", StringComparison.Ordinal));
-        Assert.Equal(isStandby, status.Text.Contains("\"standby\":[{\"prefix\":\"p/\",\"state\":\"following\"", StringComparison.Ordinal));
+        Assert.Equal(isStandby, doctor.Text.Contains("unpromoted standby for the prefix 'p/'"));
+        Assert.Equal(isStandby, status.Error.Contains("do not expire. To change that, run kvctl mirror promote --prefix p/"));
+        Assert.Equal(isStandby, status.Text.Contains("\"standby\":[{\"prefix\":\"p/\",\"state\":\"following\""));
     }
 
     [Theory]
@@ -131,9 +131,9 @@ public sealed class DoctorCommandTests : IDisposable
 
         Shell.Ran ran = await _cluster.RunAsync("doctor", "-o", "json");
 
-        Assert.StartsWith(expected, Assert.Single(ProblemsIn(ran)), StringComparison.Ordinal);
-        Assert.Equal(expected.StartsWith("error", StringComparison.Ordinal) ? 6 : 0, ran.Code);
-        Assert.Equal(expected.StartsWith("skipped", StringComparison.Ordinal) ? 0 : 6, (await _cluster.RunAsync("doctor", "--strict")).Code);
+        Assert.StartsWith(expected, Assert.Single(ProblemsIn(ran)));
+        Assert.Equal(expected.StartsWith("error") ? 6 : 0, ran.Code);
+        Assert.Equal(expected.StartsWith("skipped") ? 0 : 6, (await _cluster.RunAsync("doctor", "--strict")).Code);
     }
 
     [Fact]
@@ -151,7 +151,7 @@ public sealed class DoctorCommandTests : IDisposable
         _ = ServeAsync();
         await Eventually.HoldsAsync("doctor reports an error", async () => (ran = await _cluster.RunAsync("doctor")).Code == 6, () => ran?.Text ?? "");
 
-        Assert.Contains("certificate or its CA has expired", ran!.Text, StringComparison.Ordinal);
+        Assert.Contains("certificate or its CA has expired", ran!.Text);
 
         async Task ServeAsync()
         {
@@ -172,7 +172,7 @@ public sealed class DoctorCommandTests : IDisposable
 
         Shell.Ran ran = await Shell.RunAsync(endpoints, "doctor", "-o", "json");
 
-        Assert.StartsWith("error members: n3 does not respond", Assert.Single(ProblemsIn(ran)), StringComparison.Ordinal);
+        Assert.StartsWith("error members: n3 does not respond", Assert.Single(ProblemsIn(ran)));
     }
 
     [Fact]
@@ -194,7 +194,7 @@ public sealed class DoctorCommandTests : IDisposable
         Shell.Ran ran = await _cluster.RunAsync("status");
 
         Assert.Matches(@"n2 .* 1\.1\.0 +healthy", ran.Text);
-        Assert.Contains("1.0.0 (rules up to 4) on n1, n3; 1.1.0 (rules up to 5) on n2. The cluster uses rules version 4.", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("1.0.0 (rules up to 4) on n1, n3; 1.1.0 (rules up to 5) on n2. The cluster uses rules version 4.", ran.Error);
         Assert.Equal(0, ran.Code);
     }
 

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
-using System.Globalization;
 using System.Net;
 using System.Text;
 using Grpc.Core;
@@ -76,7 +75,7 @@ internal sealed class FakeEtcd : IAsyncDisposable
             }));
         }
 
-        context.Response.AppendTrailer("grpc-status", ((int)status).ToString(CultureInfo.InvariantCulture));
+        context.Response.AppendTrailer("grpc-status", ((int)status).ToString());
     }
 
     /// <summary>Field 1 of both responses: a <c>ResponseHeader</c> of revision 2.</summary>

@@ -66,7 +66,7 @@ internal sealed class FakeS3 : IAsyncDisposable
     {
         HttpRequest request = context.Request;
         Requests.Enqueue($"{request.Method} {request.Path}");
-        string key = request.Path.Value!.Replace("/b/", "", StringComparison.Ordinal);
+        string key = request.Path.Value!.Replace("/b/", "");
         return request.Method switch
         {
             "POST" when request.Path == "/" => AssumeRoleAsync(context),
@@ -129,7 +129,7 @@ internal sealed class FakeS3 : IAsyncDisposable
     private Task ListVersionsAsync(HttpContext context)
     {
         IQueryCollection query = context.Request.Query;
-        var all = _versions.Where(version => version.Key.StartsWith(query["prefix"]!, StringComparison.Ordinal))
+        var all = _versions.Where(version => version.Key.StartsWith(query["prefix"]!))
             .OrderBy(version => version.Key, StringComparer.Ordinal).ToList();
         int position = 1 + all.FindIndex(version => query["key-marker"] == version.Key && query["version-id-marker"] == $"{version.Id}");
         (string key, byte[]? content, int id) = all[position];

@@ -1,5 +1,4 @@
 using System.Collections.Specialized;
-using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using System.Web;
@@ -91,9 +90,9 @@ internal sealed class FaultyStore : IDisposable
                     $$"""{"clusterId":"c","leader":"n1","term":1,"commitIndex":1,"members":["""
                         + $$"""{"id":"1","name":"n1","role":"voter","client":"{{Endpoint.GetLeftPart(UriPartial.Authority)}}"}{{_others}}]}"""),
                 "/v1/status" => Reply.Json(200, """{"name":"n1","appliedIndex":7,"version":"0","stateHash":{"index":7,"hash":"aa"}}"""),
-                "/v1/watch" => Watch(long.Parse(query["from_revision"]!, CultureInfo.InvariantCulture)),
+                "/v1/watch" => Watch(long.Parse(query["from_revision"]!)),
                 "/v1/txn" => Transact(JsonElement.Parse(request.Body)),
-                _ when !path.StartsWith("/v1/kv", StringComparison.Ordinal) => Reply.Problem(404, "not-found", null),
+                _ when !path.StartsWith("/v1/kv") => Reply.Problem(404, "not-found", null),
                 _ when query["revision"] is not null => Reply.Problem(410, "compacted", null),
                 "/v1/kv" => Many(request, query),
                 _ when request.Method == "GET" => Get(KeyOf(path)),
@@ -128,7 +127,7 @@ internal sealed class FaultyStore : IDisposable
             if (!WatchesMissChanges || revision % 10 != 0 || revision == _store.Revision)
             {
                 string changes = string.Join(',', ChangesAt(revision));
-                events.Append(CultureInfo.InvariantCulture, $"event: change\nid: {revision}\ndata: {{\"revision\":{revision},\"events\":[{changes}]}}\n\n");
+                events.Append($"event: change\nid: {revision}\ndata: {{\"revision\":{revision},\"events\":[{changes}]}}\n\n");
             }
         }
 

@@ -6,6 +6,6 @@ internal sealed class InterruptingWriter(string said, CancellationTokenSource in
     public override Task WriteLineAsync(string? value)
     {
         WriteLine(value);
-        return value?.Contains(said, StringComparison.Ordinal) == true ? interrupt.CancelAsync() : Task.CompletedTask;
+        return value?.Contains(said) == true ? interrupt.CancelAsync() : Task.CompletedTask;
     }
 }

@@ -25,7 +25,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
 
         // A killed node's backup thread may still be writing its last file.
         await Eventually.HoldsAsync("the target is deleted",
-            () => Task.FromResult(Record.Exception(() => _target.Delete(recursive: true)) is not IOException));
+            () => Record.Exception(() => _target.Delete(recursive: true)) is not IOException);
     }
 
     [Theory]
@@ -37,7 +37,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
         await StartAsync();
         await _client.Txn().Put("app/lock", "held", ttl: TimeSpan.FromHours(1)).Put("app/changed", "old").Put("app/same", "v").CommitAsync();
         long to = await FillAsync(keys, valueBytes);
-        string[] then = [.. (await ListAsync()).Where(line => !line.StartsWith("app/lock", StringComparison.Ordinal))];
+        string[] then = [.. (await ListAsync()).Where(line => !line.StartsWith("app/lock"))];
         await _client.DeleteRangeAsync(App);
         await _client.Txn().Put("app/changed", "new").Put("app/same", "v").Put("app/new", "v").Put("other", "kept").CommitAsync();
         long last = await CompactAsync();
@@ -48,7 +48,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
         Shell.Ran declined = await RevertAsync(to, () => Task.FromResult("n"));
         Shell.Ran ran = await RevertAsync(to, answer: null, "--yes");
 
-        Assert.Equal((2, true), (compacted.Code, compacted.Error.Contains("add --from-backup", StringComparison.Ordinal)));
+        Assert.Equal((2, true), (compacted.Code, compacted.Error.Contains("add --from-backup")));
         Assert.Equal((keys + 2, 1), (JsonNode.Parse(dryRun.Text)!["changes"]!.AsArray().Count, declined.Code));
         Assert.True(ran.Code == 0, ran.Error);
         Assert.EndsWith($"""
@@ -57,7 +57,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
             restored {keys + 1}, deleted 1, revision {last + 1}
             to undo this: kvctl revert app/ --to {last}
 
-            """, ran.Text, StringComparison.Ordinal);
+            """, ran.Text);
         Assert.Equal(then, await ListAsync());
         Assert.Equal(last, (await _client.GetAsync("app/same"))!.ModRevision);
 
@@ -133,7 +133,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
         await KvctlAsync("quota", "delete", "app/");
         Shell.Ran rest = await RevertAsync(to, answer: null, "--yes");
 
-        Assert.Contains($"in {steps} revisions", dryRun.Error, StringComparison.Ordinal);
+        Assert.Contains($"in {steps} revisions", dryRun.Error);
         Assert.Matches($"(?s)stopped after [1-9][0-9]+ of {keys} changes.*not applied.*quota", stopped.Error);
         Assert.Equal((4, 0), (stopped.Code, rest.Code));
         Assert.Equal(then, await ListAsync());
@@ -152,7 +152,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
         Shell.Ran refused = await RevertAsync(to, answer: null, "--yes");
         Shell.Ran chosen = await RevertAsync(to, answer: null, "--yes", "--source-cluster", source);
 
-        Assert.Equal((2, true), (refused.Code, refused.Error.Contains($"--source-cluster: {source}", StringComparison.Ordinal)));
+        Assert.Equal((2, true), (refused.Code, refused.Error.Contains($"--source-cluster: {source}")));
         Assert.Equal((0, 3), (chosen.Code, await _client.CountAsync(App)));
 
         await _cluster.DisposeAsync();
@@ -193,7 +193,7 @@ public sealed class BackupRevertTests : IAsyncDisposable
 
         Shell.Ran ran = await Shell.RunAsync([_cluster.Nodes[0].Endpoint], "revert", "app/", "--to", Moment.Format(time), "--from-backup", stale, "--yes");
 
-        Assert.Contains($"use --to {archived}", ran.Error, StringComparison.Ordinal);
+        Assert.Contains($"use --to {archived}", ran.Error);
         Assert.Equal((6, 2), (ran.Code, await _client.CountAsync(App)));
     }
 

@@ -35,8 +35,8 @@ public sealed class LogCommandTests
             6  unknown  unknown  put p/a
 
             """, ran.Text);
-        Assert.StartsWith("kvctl: the times of revisions 7 to 8 are in doubt", ran.Error, StringComparison.Ordinal);
-        Assert.EndsWith("the history ends here; revisions up to 5 are compacted\n", ran.Error, StringComparison.Ordinal);
+        Assert.StartsWith("kvctl: the times of revisions 7 to 8 are in doubt", ran.Error);
+        Assert.EndsWith("the history ends here; revisions up to 5 are compacted\n", ran.Error);
     }
 
     [Fact]
@@ -46,8 +46,8 @@ public sealed class LogCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "log", "--min-deletes", "100");
 
-        Assert.EndsWith("and 999 more: kvctl diff '' --from 8 --to 9 --keys-only\n", ran.Text, StringComparison.Ordinal);
-        Assert.Contains("min_deletes=100", server.Requests[0].Target, StringComparison.Ordinal);
+        Assert.EndsWith("and 999 more: kvctl diff '' --from 8 --to 9 --keys-only\n", ran.Text);
+        Assert.Contains("min_deletes=100", server.Requests[0].Target);
     }
 
     [Fact]
@@ -71,7 +71,7 @@ public sealed class LogCommandTests
             ["ada 2020-01-01T12:00:00.000Z ", "ci 2020-01-01T12:00:00.000Z true", "bob 9020-01-01T12:00:00.000Z true", "unknown  "],
             revisions.Select(revision => $"{revision!["author"]} {revision["time"]} {revision["timeInDoubt"]}"));
         Assert.Equal("p/big/1", (string?)revisions[0]!["changes"]![0]!["key"]);
-        Assert.StartsWith("/v1/changes?prefix=p/&since=5&", Assert.Single(server.Requests).Target, StringComparison.Ordinal);
+        Assert.StartsWith("/v1/changes?prefix=p/&since=5&", Assert.Single(server.Requests).Target);
     }
 
     [Theory]
@@ -84,7 +84,7 @@ public sealed class LogCommandTests
         Shell.Ran ran = await Shell.RunAsync(["log", "--timeout", "80s", "--endpoints", server.Endpoint.ToString()], [], isTerminal, _ => null);
 
         Assert.Equal((0, lines), (ran.Code, ran.Text.Count(character => character == '\n')));
-        Assert.Contains(said, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(said, ran.Error);
     }
 
     private static RevisionChanges Put(long revision) => new(revision, "bob", "user", 1, 0, [new("put", Bytes("p/a"), 1, 1)], Noon);

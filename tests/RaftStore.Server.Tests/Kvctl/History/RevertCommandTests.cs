@@ -27,7 +27,7 @@ public sealed class RevertCommandTests
             restored 12, deleted 0, revision 15
             to undo this: kvctl revert p/ --to 9
 
-            """, ran.Text, StringComparison.Ordinal);
+            """, ran.Text);
         Assert.Equal("""/v1/revert?prefix=p/ {"to":"4","unchangedSince":9}""", $"{server.Requests[^1].Target} {server.Requests[^1].BodyText}");
     }
 
@@ -42,7 +42,7 @@ public sealed class RevertCommandTests
         Shell.Ran ran = await RunAsync(server, answer);
 
         Assert.Equal(code, ran.Code);
-        Assert.Contains(said, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(said, ran.Error);
         Assert.DoesNotContain(server.Requests, request => request.Method == "POST");
     }
 
@@ -85,7 +85,7 @@ public sealed class RevertCommandTests
     {
         using var server = new ScriptedServer(_ => Of(new RevertResponse(9, 1, 0, 3, 0, [])));
 
-        Assert.Contains("still empty", (await RunAsync(server, "", "--yes", "-o", "json")).Error, StringComparison.Ordinal);
+        Assert.Contains("still empty", (await RunAsync(server, "", "--yes", "-o", "json")).Error);
     }
 
     [Theory]
@@ -99,7 +99,7 @@ public sealed class RevertCommandTests
         Shell.Ran ran = await RunAsync(server, "", "--yes");
 
         Assert.Equal(code, ran.Code);
-        Assert.Contains(said, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(said, ran.Error);
     }
 
     [Fact]

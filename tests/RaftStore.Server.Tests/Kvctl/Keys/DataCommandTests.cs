@@ -50,9 +50,9 @@ public sealed class DataCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "get", "k", "--meta");
 
-        Assert.Contains("mod revision     5\n", ran.Text, StringComparison.Ordinal);
-        Assert.Contains("size             6 bytes\n", ran.Text, StringComparison.Ordinal);
-        Assert.DoesNotContain("secret", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("mod revision     5\n", ran.Text);
+        Assert.Contains("size             6 bytes\n", ran.Text);
+        Assert.DoesNotContain("secret", ran.Text);
     }
 
     [Fact]
@@ -189,7 +189,7 @@ public sealed class DataCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "del", "--prefix", "p/", "-o", "json");
 
         Assert.Equal((0, """{"revision":11,"deleted":7005}""" + "\n"), (ran.Code, ran.Text));
-        Assert.Contains("deleted 7000 keys so far", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("deleted 7000 keys so far", ran.Error);
         Assert.Equal(
             ["/v1/kv?prefix=p/", "/v1/kv?prefix=p/&keys_only=true&limit=1000", "/v1/kv?start=p/1&end=p/2", "/v1/kv?prefix=p/&keys_only=true&limit=1000",
                 "/v1/kv?prefix=p/"],
@@ -212,7 +212,7 @@ public sealed class DataCommandTests
                     $$"""{"revision":9,"count":{{Math.Min(limit, keys.Count)}},"more":{{(keys.Count > limit ? "true,\"cursor\":\"c\"" : "false")}},"items":[{{items}}]}""");
             }
 
-            string end = request.Target.Contains("end=", StringComparison.Ordinal) ? request.Target.Split("end=")[1] : "p0";
+            string end = request.Target.Contains("end=") ? request.Target.Split("end=")[1] : "p0";
             if (keys.Count(key => string.CompareOrdinal(key, end) < 0) > 1)
             {
                 return Reply.Problem(413, "range-too-large", "not-applied");
@@ -242,8 +242,8 @@ public sealed class DataCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "del", "--prefix", "p/");
 
         Assert.Equal(5, ran.Code);
-        Assert.Contains("stopped after 7000 keys", ran.Error, StringComparison.Ordinal);
-        Assert.Contains("outcome unknown", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("stopped after 7000 keys", ran.Error);
+        Assert.Contains("outcome unknown", ran.Error);
     }
 
     [Theory]
@@ -273,7 +273,7 @@ public sealed class DataCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "member", "remove", "n2");
 
-        Assert.Contains("; --force insists.", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("; --force insists.", ran.Error);
     }
 
     // Defect: with two of three nodes down, the only advice was to try again.
@@ -286,7 +286,7 @@ public sealed class DataCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "put", "k", "v", "--timeout", ShortRuns.Text(time * 5));
 
         // On a busy machine, the time may end before the response arrives.
-        return ran.Error.Contains("cannot be reached (see kvctl status). Try again.", StringComparison.Ordinal);
+        return ran.Error.Contains("cannot be reached (see kvctl status). Try again.");
     });
 
     [Fact]
@@ -305,7 +305,7 @@ public sealed class DataCommandTests
         using var plain = new PlainServer();
         Shell.Ran ran = await Shell.RunAsync([new Uri($"https://{plain.Authority}")], "get", "k");
 
-        Assert.Contains("does not speak TLS; try http:// instead of https://", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("does not speak TLS; try http:// instead of https://", ran.Error);
     }
 
     [Fact]
@@ -322,7 +322,7 @@ public sealed class DataCommandTests
         Assert.Equal((0, ""), (ran.Code, ran.Error));
         Assert.Equal([1, 0, 255], server.Requests[0].Body);
         Assert.Equal("@" + path, server.Requests[1].BodyText);
-        Assert.Contains($"use --file {path}", mistaken.Error, StringComparison.Ordinal);
+        Assert.Contains($"use --file {path}", mistaken.Error);
     }
 
     [Fact]
@@ -371,7 +371,7 @@ public sealed class DataCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "get", "k");
 
         Assert.DoesNotContain('\u001b', ran.Error);
-        Assert.Contains("a\\nb", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("a\\nb", ran.Error);
     }
 
     [Fact]

@@ -12,7 +12,7 @@ public sealed class GetCommandTests
         using var never = new ManualResetEventSlim();
         using var server = new ScriptedServer(request =>
         {
-            if (request.Target.StartsWith("/v1/kv", StringComparison.Ordinal))
+            if (request.Target.StartsWith("/v1/kv"))
             {
                 never.Wait(TimeSpan.FromSeconds(30));
             }

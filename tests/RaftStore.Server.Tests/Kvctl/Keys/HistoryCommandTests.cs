@@ -31,7 +31,7 @@ public sealed class HistoryCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "history", "k", "--consistency", "stale");
 
         Assert.Equal((0, Three + Deleted + Two), (ran.Code, ran.Text));
-        Assert.Contains("compacted", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("compacted", ran.Error);
         Assert.Equal("/v1/kv/k?consistency=stale&revision=7", server.Requests[1].Target);
     }
 
@@ -103,15 +103,15 @@ public sealed class HistoryCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "compact", "5", "--timeout", "1s");
 
         Assert.Equal((code, ""), (ran.Code, ran.Text));
-        Assert.Contains(status == 504 ? "outcome unknown" : "not applied", ran.Error, StringComparison.Ordinal);
+        Assert.Contains(status == 504 ? "outcome unknown" : "not applied", ran.Error);
     }
 
     [Fact]
     public async Task GetAndList_Revision_IsInTheRequest()
     {
-        using var server = new ScriptedServer(request => request.Target.Contains("count_only", StringComparison.Ordinal)
+        using var server = new ScriptedServer(request => request.Target.Contains("count_only")
             ? Reply.Json(200, """{"revision":4,"count":2}""")
-            : request.Target.StartsWith("/v1/kv?", StringComparison.Ordinal)
+            : request.Target.StartsWith("/v1/kv?")
                 ? Reply.Lines()
                 : Reply.Value("then", 3));
 
@@ -131,7 +131,7 @@ public sealed class HistoryCommandTests
     public async Task Command_Age_IsResolvedByThisMachinesClock(string line, string last)
     {
         using var server = new ScriptedServer(request => request.Target.Split("limit=")[^1] == "1" ? Reply.Json(200, """{"revision":9,"count":0}""")
-            : request.Target.StartsWith("/v1/revision", StringComparison.Ordinal) ? Reply.Json(200, """{"revision":4,"compactedRevision":0}""")
+            : request.Target.StartsWith("/v1/revision") ? Reply.Json(200, """{"revision":4,"compactedRevision":0}""")
             : Reply.Problem(403, "forbidden", "not-applied"));
         DateTimeOffset before = DateTimeOffset.UtcNow.AddMilliseconds(-1);
 
@@ -152,7 +152,7 @@ public sealed class HistoryCommandTests
 
         Shell.Ran ran = await Shell.RunAsync(server, "get", "k", "--at", "2019-01-01T00:00:00Z");
 
-        Assert.Equal(("then", isInDoubt), (ran.Text, ran.Error.Contains("the times from revision 5 on are in doubt", StringComparison.Ordinal)));
+        Assert.Equal(("then", isInDoubt), (ran.Text, ran.Error.Contains("the times from revision 5 on are in doubt")));
     }
 
     [Fact]
@@ -177,11 +177,11 @@ public sealed class HistoryCommandTests
     // A key that was created at 2, changed at 3, deleted at 5 and created again at 8.
     private static ScriptedServer Past(long compacted = 0) => new(request =>
     {
-        int at = request.Target.IndexOf("revision=", StringComparison.Ordinal);
+        int at = request.Target.IndexOf("revision=");
         long revision = at < 0 ? 9 : long.Parse(request.Target[(at + 9)..].Split('&')[0]);
         return revision switch
         {
-            _ when request.Target.StartsWith("/v1/changes", StringComparison.Ordinal) => Reply.Json(200,
+            _ when request.Target.StartsWith("/v1/changes") => Reply.Json(200,
                 """{"since":4,"revisions":[{"revision":5,"author":"ada","authorKind":"user","puts":0,"deletes":1,"changes":[],"time":"2020-01-01T00:00:05Z"}]}"""),
             _ when revision < compacted - 1 => Reply.Problem(410, "compacted", null),
             >= 8 => Reply.Value("three\n", 8, "RaftStore-Time: 2020-01-01T00:00:08.000Z", "RaftStore-Author: token:ci"),

@@ -14,7 +14,7 @@ public sealed class TxnCommandTests
     [InlineData(false, 3)]
     public async Task Txn_StandardInput_PrintsTheResponseAndExitsByBranch(bool succeeds, int code)
     {
-        string response = succeeds ? SuccessResponse : SuccessResponse.Replace("true", "false", StringComparison.Ordinal);
+        string response = succeeds ? SuccessResponse : SuccessResponse.Replace("true", "false");
         using var server = new ScriptedServer(_ => Reply.Json(200, response));
 
         Shell.Ran ran = await Shell.RunAsync(
@@ -41,7 +41,7 @@ public sealed class TxnCommandTests
         Directory.Delete(Path.GetDirectoryName(path)!, recursive: true);
         Shell.Ran missing = await Shell.RunAsync(server, "txn", path);
         Assert.Equal(2, missing.Code);
-        Assert.Contains($"FILE '{path}' cannot be read", missing.Error, StringComparison.Ordinal);
+        Assert.Contains($"FILE '{path}' cannot be read", missing.Error);
     }
 
     [Fact]

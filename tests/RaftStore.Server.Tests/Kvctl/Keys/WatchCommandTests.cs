@@ -27,14 +27,14 @@ public sealed class WatchCommandTests
         + """{"type":"delete","item":{"key":"b","encoding":"utf8","createRevision":0,"modRevision":5,"version":0}}]}""" + "\n")]
     public async Task Watch_Changes_ArePrintedUntilHistoryIsGone(string format, string printed)
     {
-        using var server = new ScriptedServer(request => request.Target.StartsWith("/v1/kv", StringComparison.Ordinal)
+        using var server = new ScriptedServer(request => request.Target.StartsWith("/v1/kv")
             ? Reply.Json(200, """{"revision":4,"count":0,"more":false,"items":[]}""")
             : Reply.Binary(Encoding.UTF8.GetBytes(Events.ReplaceLineEndings("\n"))));
 
         Shell.Ran ran = await Shell.RunAsync(server, "watch", "--prefix", "", "--from-revision", "5", "-o", format);
 
         Assert.Equal((2, printed), (ran.Code, ran.Text));
-        Assert.Contains("watch from revision 9", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("watch from revision 9", ran.Error);
         Assert.Equal("/v1/watch?progress=3s&from_revision=5", server.Requests[^1].Target);
     }
 
@@ -47,6 +47,6 @@ public sealed class WatchCommandTests
         Shell.Ran ran = await Shell.RunAsync(line.Split(' '), [], isTerminal: false, _ => null);
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains(said, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(said, ran.Error);
     }
 }

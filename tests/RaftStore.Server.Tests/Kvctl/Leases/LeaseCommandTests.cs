@@ -31,7 +31,7 @@ public sealed class LeaseCommandTests
         {
             Shell.Ran ran = await Shell.RunAsync(server, line.Split(' '));
             Assert.Equal(1, ran.Code);
-            Assert.Contains("there is no lease 7", ran.Error, StringComparison.Ordinal);
+            Assert.Contains("there is no lease 7", ran.Error);
         }
     }
 
@@ -57,6 +57,6 @@ public sealed class LeaseCommandTests
         Shell.Ran ran = await Shell.RunAsync(line.Split(' '), [], isTerminal: false, _ => null);
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains(said, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(said, ran.Error);
     }
 }

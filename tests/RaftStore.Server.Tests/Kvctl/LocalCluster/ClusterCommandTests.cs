@@ -37,7 +37,7 @@ public sealed class ClusterCommandTests : IDisposable
     {
         Assert.True(NodeProcess.TryStart(["sleep", "600"], _cluster.Log(2), _cluster.RunFile(2, "pid")));
         Shell.Ran paused = await RunAsync("pause 2");
-        await Eventually.HoldsAsync("the process is paused", () => Task.FromResult(_cluster.Find(2) is { IsPaused: true }));
+        await Eventually.HoldsAsync("the process is paused", () => _cluster.Find(2) is { IsPaused: true });
         Shell.Ran down = await RunAsync("down");
 
         Assert.Equal((0, "n2 is paused.\n"), (paused.Code, paused.Text));
@@ -60,7 +60,7 @@ public sealed class ClusterCommandTests : IDisposable
         Shell.Ran ran = await RunAsync("start 3");
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains("kvctl cluster add' adds another node", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("kvctl cluster add' adds another node", ran.Error);
     }
 
     [Fact]
@@ -85,7 +85,7 @@ public sealed class ClusterCommandTests : IDisposable
         Shell.Ran ran = await RunAsync(line);
 
         Assert.Equal(2, ran.Code);
-        Assert.StartsWith(message, ran.Error.Replace(_cluster.Root, "DATA_DIR", StringComparison.Ordinal), StringComparison.Ordinal);
+        Assert.StartsWith(message, ran.Error.Replace(_cluster.Root, "DATA_DIR"));
     }
 
     public void Dispose()

@@ -12,7 +12,7 @@ public sealed class LockCommandTests
     [InlineData("test \"$RAFTSTORE_FENCE\" = my%20job=9", 0)]
     public async Task Lock_WithCommand_ReturnsItsExitCodeAndReleasesTheLock(string script, int code)
     {
-        using var server = new ScriptedServer(request => Reply.Json(200, request.Target.StartsWith("/v1/locks", StringComparison.Ordinal)
+        using var server = new ScriptedServer(request => Reply.Json(200, request.Target.StartsWith("/v1/locks")
             ? """{"name":"my job","token":9,"lease":"5"}""" : """{"id":"5","ttl":"10s","revision":10,"deleted":0}"""));
 
         Shell.Ran ran = await RunAsync(server, "lock", "my job", "--", "sh", "-c", script);
@@ -29,7 +29,7 @@ public sealed class LockCommandTests
         Shell.Ran ran = await Shell.RunAsync(server, "lock", "job", "--wait", "0s");
 
         Assert.Equal(1, ran.Code);
-        Assert.Contains("another client", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("another client", ran.Error);
     }
 
     [Fact]
@@ -41,7 +41,7 @@ public sealed class LockCommandTests
         Shell.Ran ran = await RunAsync(server, "lock", "job", "--", "/no/such/program");
 
         Assert.Equal(127, ran.Code);
-        Assert.Contains("/no/such/program", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("/no/such/program", ran.Error);
         Assert.Equal("DELETE", server.Requests[^1].Method);
     }
 

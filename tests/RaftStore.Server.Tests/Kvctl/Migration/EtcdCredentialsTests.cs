@@ -14,7 +14,7 @@ public sealed class EtcdCredentialsTests
 
     [Fact]
     public void Read_UserWithoutPassword_SaysHowToGiveOne() =>
-        Assert.Contains("ETCDCTL_PASSWORD", Assert.Throws<UsageException>(() => Read("root", password: null)).Message, StringComparison.Ordinal);
+        Assert.Contains("ETCDCTL_PASSWORD", Assert.Throws<UsageException>(() => Read("root", password: null)).Message);
 
     private static EtcdCredentials Read(string? user, string? password) =>
         EtcdCredentials.Read(name => name switch { "ETCDCTL_USER" => user, "ETCDCTL_PASSWORD" => password, _ => null });

@@ -33,7 +33,7 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         Shell.Ran ran = await store.ImportAsync(AppSettings, "json", "--prefix", _prefix);
 
         Assert.True(ran.Code == 0, ran.Error);
-        Assert.Contains("skipping 2 settings with null or {}", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("skipping 2 settings with null or {}", ran.Error);
         RaftStoreClientOptions options = RaftStoreClientOptions.Parse(store.Cluster.ConnectionString);
         options.Timeout = Eventually.Deadline;
         using var stored = (ConfigurationRoot)await Task.Run(new ConfigurationBuilder().AddRaftStore(options, _prefix).Build);
@@ -54,7 +54,7 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         Shell.Ran exported = await store.RunAsync("export", _prefix + "a/", "--format", "json");
         Shell.Ran imported = await store.ImportAsync(exported.Text, "json", "--prefix", _prefix + "b/");
 
-        Assert.StartsWith("imported 26 keys, revision ", imported.Text, StringComparison.Ordinal);
+        Assert.StartsWith("imported 26 keys, revision ", imported.Text);
         Assert.Equal(await store.ListAsync(_prefix + "a/"), await store.ListAsync(_prefix + "b/"));
     }
 
@@ -66,8 +66,8 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
 
         Shell.Ran exported = await store.RunAsync("export", _prefix);
 
-        Assert.Contains(_prefix + "state", Assert.Single(exported.Text.Split('\n', StringSplitOptions.RemoveEmptyEntries)), StringComparison.Ordinal);
-        Assert.Contains("left out 1 key of locks", exported.Error, StringComparison.Ordinal);
+        Assert.Contains(_prefix + "state", Assert.Single(exported.Text.Split('\n', StringSplitOptions.RemoveEmptyEntries)));
+        Assert.Contains("left out 1 key of locks", exported.Error);
     }
 
     [Fact]
@@ -96,8 +96,8 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         Shell.Ran ran = await store.RunAsync("export", _prefix, "--format", "json");
 
         Assert.Equal((2, ""), (ran.Code, ran.Text));
-        Assert.Contains(_prefix + message, ran.Error, StringComparison.Ordinal);
-        Assert.Contains("Use --format ndjson", ran.Error, StringComparison.Ordinal);
+        Assert.Contains(_prefix + message, ran.Error);
+        Assert.Contains("Use --format ndjson", ran.Error);
     }
 
     [Fact]
@@ -112,7 +112,7 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         Shell.Ran again = await store.ImportAsync(Document, "json", "--prefix", _prefix + "web", "--prune");
 
         Assert.Equal((0, $"imported 2 keys, deleted 1, 1 unchanged, revision {before + 1}\n"), (ran.Code, ran.Text));
-        Assert.Contains($"'{_prefix}web/leased' has a lease, so it is not pruned", ran.Error, StringComparison.Ordinal);
+        Assert.Contains($"'{_prefix}web/leased' has a lease, so it is not pruned", ran.Error);
         Assert.Equal(["web/changed=2", "web/leased=1", "web/new=3", "web/same=1", "webhook=1"], await store.ListAsync(_prefix));
         Assert.Equal(("imported 0 keys, 3 unchanged\n", before + 1), (again.Text, await store.RevisionAsync()));
     }
@@ -128,11 +128,11 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         Shell.Ran json = await store.ImportAsync(Document, "json", "--prefix", _prefix, "--dry-run", "-o", "json");
 
         Assert.Equal(["-old", "+new", "-gone", "+added"], text.Text.Split('\n').Where(line => line is ['-' or '+', not ('-' or '+'), ..]));
-        Assert.Contains("would import 2 keys, delete 1, 1 unchanged", text.Error, StringComparison.Ordinal);
+        Assert.Contains("would import 2 keys, delete 1, 1 unchanged", text.Error);
         Assert.Equal(
             """{"imported":2,"deleted":0,"unchanged":1,"atomic":true,"changes":[{"before":{"key":"a","value":"old","encoding":"utf8"},"after":"""
             + """{"key":"a","value":"new","encoding":"utf8"}},{"after":{"key":"c","value":"added","encoding":"utf8"}}]}""",
-            json.Text.Replace(_prefix, "", StringComparison.Ordinal).TrimEnd());
+            json.Text.Replace(_prefix, "").TrimEnd());
         Assert.Equal(before, await store.RevisionAsync());
     }
 
@@ -152,10 +152,10 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         Assert.Equal(isAtomic, JsonElement.Parse(ran.Text).GetProperty("atomic").GetBoolean());
         Assert.Equal(keys, (await store.ListAsync(_prefix)).Length);
         Assert.Equal(isAtomic, await store.RevisionAsync() == before + 1);
-        Assert.Equal(!isAtomic, ran.Error.Contains("not atomic", StringComparison.Ordinal));
+        Assert.Equal(!isAtomic, ran.Error.Contains("not atomic"));
         if (!isAtomic)
         {
-            Assert.Contains($"kvctl revert {_prefix} --to {before}\n", ran.Error, StringComparison.Ordinal);
+            Assert.Contains($"kvctl revert {_prefix} --to {before}\n", ran.Error);
         }
     }
 
@@ -169,8 +169,8 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
             "consul", "--prefix", _prefix);
 
         Assert.Equal(["app/=", "app/a=1", "b="], await store.ListAsync(_prefix));
-        Assert.Contains("the flags of 1 key are lost", ran.Error, StringComparison.Ordinal);
-        Assert.Contains("'app/a', with flags 18446744073709551615", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("the flags of 1 key are lost", ran.Error);
+        Assert.Contains("'app/a', with flags 18446744073709551615", ran.Error);
     }
 
     [Fact]
@@ -181,7 +181,7 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
 
         Shell.Ran ran = await store.ImportAsync(JsonSerializer.Serialize(settings), "json", "--prefix", _prefix);
 
-        Assert.Contains($"'{_prefix}large' exceeds the setting valueBytesMax", ran.Error, StringComparison.Ordinal);
+        Assert.Contains($"'{_prefix}large' exceeds the setting valueBytesMax", ran.Error);
         Assert.Empty(await store.ListAsync(_prefix));
     }
 
@@ -202,7 +202,7 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
 
         Shell.Ran ran = await store.ImportAsync("""{"a":2}""", "json", "--prefix", _prefix, "--dry-run");
 
-        Assert.Contains($"'{_prefix}a' has a lease; the import makes it permanent", ran.Error, StringComparison.Ordinal);
+        Assert.Contains($"'{_prefix}a' has a lease; the import makes it permanent", ran.Error);
     }
 
     [Theory]
@@ -218,10 +218,10 @@ public sealed class FileImportTests(ImportStore store) : IClassFixture<ImportSto
         string line = $$"""{"key":"{{imported}}","value":"2","encoding":"utf8"}""";
 
         Shell.Ran preview = await own.ImportAsync(line, "ndjson", "--dry-run");
-        Assert.Equal((isRaised, before), (preview.Error.Contains("would first raise", StringComparison.Ordinal), await own.RevisionAsync()));
+        Assert.Equal((isRaised, before), (preview.Error.Contains("would first raise"), await own.RevisionAsync()));
         Shell.Ran ran = await own.ImportAsync(line, "ndjson");
 
-        Assert.Contains(isRaised ? "all earlier ones are compacted" : "the revision is not raised", ran.Error, StringComparison.Ordinal);
+        Assert.Contains(isRaised ? "all earlier ones are compacted" : "the revision is not raised", ran.Error);
         Assert.Equal(isRaised ? 2 : 0, (await own.RunAsync("get", deleted, "--at", $"{before - 1}")).Code);
     }
 

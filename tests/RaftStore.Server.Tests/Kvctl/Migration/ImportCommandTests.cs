@@ -38,11 +38,11 @@ public sealed class ImportCommandTests
         using var server = new ScriptedServer(request => AsUsedStore(request, """{"revision":3,"version":1}"""));
 
         Shell.Ran ran = await Shell.RunAsync(["import", "-", "--endpoints", server.Endpoint.ToString()],
-            """{"key":"a","value":"1","encoding":"utf8"}{"key":"a","value":"2","encoding":"utf8"}""".Replace("}{", "}\n{", StringComparison.Ordinal)
+            """{"key":"a","value":"1","encoding":"utf8"}{"key":"a","value":"2","encoding":"utf8"}""".Replace("}{", "}\n{")
             .Select(character => (byte)character).ToArray(), isTerminal: false, _ => null);
 
         Assert.Equal((0, "imported 2 keys\n"), (ran.Code, ran.Text));
-        Assert.Contains("the revision is not raised (the store has keys already)", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("the revision is not raised (the store has keys already)", ran.Error);
         Assert.Equal(["1", "2"], server.Requests.Where(request => request.Method != "GET").Select(request => request.BodyText));
     }
 
@@ -54,7 +54,7 @@ public sealed class ImportCommandTests
         Shell.Ran ran = await Shell.RunAsync(["import", "-", "--endpoints", server.Endpoint.ToString()], "{}\n"u8.ToArray(), isTerminal: false, _ => null);
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains("line 1 of standard input", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("line 1 of standard input", ran.Error);
         Assert.Empty(server.Requests);
     }
 
@@ -63,8 +63,8 @@ public sealed class ImportCommandTests
     {
         Shell.Ran ran = await Shell.RunAsync(["[suggest]", "kvctl le"], [], isTerminal: false, _ => null);
 
-        Assert.Contains("lease", ran.Text, StringComparison.Ordinal);
-        Assert.Contains("complete", (await Shell.RunAsync(["completion", "bash"], [], isTerminal: false, _ => null)).Text, StringComparison.Ordinal);
+        Assert.Contains("lease", ran.Text);
+        Assert.Contains("complete", (await Shell.RunAsync(["completion", "bash"], [], isTerminal: false, _ => null)).Text);
     }
 
     /// <summary>An import first looks whether the store has keys.</summary>

@@ -53,7 +53,7 @@ public sealed class ImportInputTests
         Shell.Ran ran = await ImportAsync(server, """{"c":1}"""u8.ToArray(), "-", "--format", "json", "--prefix", "a/", "--prune");
 
         Assert.Equal((3, ""), (ran.Code, ran.Text));
-        Assert.Contains("""{"key":"YS9i","target":"lease","op":"=","value":"0"}""", server.Requests[^1].BodyText, StringComparison.Ordinal);
+        Assert.Contains("""{"key":"YS9i","target":"lease","op":"=","value":"0"}""", server.Requests[^1].BodyText);
     }
 
     [Fact]
@@ -65,8 +65,8 @@ public sealed class ImportInputTests
         Shell.Ran ran = await ImportAsync(server, Encoding.UTF8.GetBytes(Line + Line), "-");
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains("kvctl revert a/ --to 7", ran.Error, StringComparison.Ordinal);
-        Assert.Contains("stopped after 1 of 2 changes, for the following reason; correct it", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("kvctl revert a/ --to 7", ran.Error);
+        Assert.Contains("stopped after 1 of 2 changes, for the following reason; correct it", ran.Error);
     }
 
     [Fact]
@@ -99,7 +99,7 @@ public sealed class ImportInputTests
 
         Shell.Ran ran = await ImportAsync(server, Encoding.Latin1.GetBytes(latin1), args);
 
-        Assert.Contains(message, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(message, ran.Error);
         Assert.Equal((2, 0), (ran.Code, server.Requests.Count));
     }
 

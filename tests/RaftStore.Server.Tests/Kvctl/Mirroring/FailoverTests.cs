@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftStore.Etcd;
 using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Mirroring;
@@ -18,7 +17,7 @@ public sealed class FailoverTests : IDisposable
     public async Task Failover_SeededFaults_KeepsKeysAndLeasesThereAndBack()
     {
         HashSet<string> covered = [];
-        ulong seeds = ulong.Parse(Environment.GetEnvironmentVariable("MIRROR_SEEDS") ?? "8", CultureInfo.InvariantCulture);
+        ulong seeds = ulong.Parse(Environment.GetEnvironmentVariable("MIRROR_SEEDS") ?? "8");
         for (ulong seed = 1; seed <= seeds; seed++)
         {
             TestContext.Current.TestOutputHelper!.WriteLine($"failover seed {seed}");
@@ -169,7 +168,7 @@ public sealed class FailoverTests : IDisposable
         _world.Advance(60_000);
         await _world.ConvergeAsync(mirror);
 
-        Assert.Contains("anybody who can connect", Assert.Single(_world.Notes), StringComparison.Ordinal);
+        Assert.Contains("anybody who can connect", Assert.Single(_world.Notes));
     }
 
     private Task<MirrorCheckpoint> PromoteAsync() =>

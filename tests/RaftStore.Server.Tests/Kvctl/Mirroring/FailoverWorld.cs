@@ -216,7 +216,7 @@ internal sealed class FailoverWorld : TimeProvider, IDisposable
         else if (now.State != MirrorState.Reset)
         {
             Assert.Equal(Contents(Primary.At(now.Revision), now.Cursor), Contents(Standby.Keys, now.Cursor));
-            Assert.True((Primary.Protections & ~Standby.Protections) == 0 || Notes.Exists(note => note.StartsWith("warning", StringComparison.Ordinal)),
+            Assert.True((Primary.Protections & ~Standby.Protections) == 0 || Notes.Exists(note => note.StartsWith("warning")),
                 "protected keys are copied without a warning");
             Cover("lease expired during the failback", now.ModRevision != Standby.Revision);
         }

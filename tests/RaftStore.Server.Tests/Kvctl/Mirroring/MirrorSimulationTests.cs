@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Globalization;
 using RaftStore.Kv;
 using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Mirroring;
@@ -20,7 +19,7 @@ public sealed class MirrorSimulationTests
     public async Task Mirror_BetweenSimulatedClusters_CopiesOnlyWholeRevisions()
     {
         HashSet<string> covered = [];
-        ulong seeds = ulong.Parse(Environment.GetEnvironmentVariable("MIRROR_SEEDS") ?? "6", CultureInfo.InvariantCulture);
+        ulong seeds = ulong.Parse(Environment.GetEnvironmentVariable("MIRROR_SEEDS") ?? "6");
         string[] points = ["leased key mirrored", "machine lost power", "mirror's watch compacted", "repeated transaction refused", "zombie fenced"];
 
         // A change of the simulated code changes every run, so the first seeds may miss a point.

@@ -52,9 +52,9 @@ public sealed class PrefixMirrorTests
             mirror = world.Start();
         }
 
-        Assert.Contains(isDelete ? "'p/kept'" : "'p/foreign'", await StopOfAsync(mirror), StringComparison.Ordinal);
+        Assert.Contains(isDelete ? "'p/kept'" : "'p/foreign'", await StopOfAsync(mirror));
         Assert.Equal("diverged", new MirrorStatus([], (await world.Destination.ReadAsync(revision: 0, default)).Checkpoint, NowMs: 0).State);
-        Assert.Contains("kvctl mirror reset", await StopOfAsync(world.Start()), StringComparison.Ordinal);
+        Assert.Contains("kvctl mirror reset", await StopOfAsync(world.Start()));
 
         await MirrorCutover.ResetAsync(world.Destination, default);
         await world.ConvergeAsync();
@@ -88,7 +88,7 @@ public sealed class PrefixMirrorTests
         await world.Destination.UpdateAsync((current, _) => current, default);
         world.To.Compact();
 
-        Assert.Contains("'p/foreign'", await StopOfAsync(world.Start()), StringComparison.Ordinal);
+        Assert.Contains("'p/foreign'", await StopOfAsync(world.Start()));
         Assert.Contains("p/foreign", world.To.Keys.Keys);
     }
 
@@ -139,10 +139,10 @@ public sealed class PrefixMirrorTests
         long before = world.To.Revision;
         using FaultyStore other = world.CreateStore(clusterId: 3), emptied = world.CreateStore(clusterId: 1);
 
-        Assert.Contains("the source is cluster 0000000000000003", await StopOfAsync(From(other)), StringComparison.Ordinal);
-        Assert.Contains("has gone back", await StopOfAsync(From(emptied)), StringComparison.Ordinal);
-        Assert.Contains("the same cluster", await StopOfAsync(From(world.To)), StringComparison.Ordinal);
-        Assert.Contains("already has keys", await StopOfAsync(From(world.From, "p/1")), StringComparison.Ordinal);
+        Assert.Contains("the source is cluster 0000000000000003", await StopOfAsync(From(other)));
+        Assert.Contains("has gone back", await StopOfAsync(From(emptied)));
+        Assert.Contains("the same cluster", await StopOfAsync(From(world.To)));
+        Assert.Contains("already has keys", await StopOfAsync(From(world.From, "p/1")));
         Assert.Equal(before, world.To.Revision);
 
         PrefixMirror From(FaultyStore store, string prefix = "p/") =>
@@ -166,8 +166,8 @@ public sealed class PrefixMirrorTests
 
         Assert.Equal("following: consistent at the source's revision 7; lag 2 revisions, 1.5 s", fresh.ToText());
         Assert.Equal("""{"prefix":"a\"/","state":"following","consistent":true,"revision":7,"lagSeconds":60}""", silent.ToJson());
-        Assert.Contains("\nkvctl_mirror_lag_seconds{prefix=\"a\\\"/\"} 60\n", silent.ToMetrics(), StringComparison.Ordinal);
-        Assert.DoesNotContain("lag_revisions", silent.ToMetrics(), StringComparison.Ordinal);
+        Assert.Contains("\nkvctl_mirror_lag_seconds{prefix=\"a\\\"/\"} 60\n", silent.ToMetrics());
+        Assert.DoesNotContain("lag_revisions", silent.ToMetrics());
     }
 
     private static async Task<string> StopOfAsync(PrefixMirror mirror) => (await Assert.ThrowsAsync<MirrorException>(async () =>
@@ -267,7 +267,7 @@ public sealed class PrefixMirrorTests
                 {
                     // The next step tries again.
                 }
-                catch (MirrorException e) when (mirror.IsFenced || e.Message.Contains("--allow-split", StringComparison.Ordinal))
+                catch (MirrorException e) when (mirror.IsFenced || e.Message.Contains("--allow-split"))
                 {
                     _covered.Add(mirror.IsFenced ? "zombie fenced" : "split refused");
                     _allowsSplit |= !mirror.IsFenced;
@@ -307,8 +307,8 @@ public sealed class PrefixMirrorTests
             PrefixMirror zombie = await ConvergeAsync();
             MirrorCheckpoint fenced = await MirrorCutover.FenceAsync(Destination, acceptsIncomplete: false, default);
             From.Write(Put("p/late", "1"));
-            Assert.Contains("promoted", await StopOfAsync(zombie), StringComparison.Ordinal);
-            Assert.Contains("promoted", await StopOfAsync(Start()), StringComparison.Ordinal);
+            Assert.Contains("promoted", await StopOfAsync(zombie));
+            Assert.Contains("promoted", await StopOfAsync(Start()));
 
             Cover("lease started", await new LeasePromotion(Destination, fenced).RunAsync(_ => { }, default) > 0);
             foreach ((string key, KvItem copy) in To.Keys.Where(item => item.Value.Lease != 0))
@@ -357,7 +357,7 @@ public sealed class PrefixMirrorTests
             return Put(key, value, From.Leases.Find(lease)?.Id ?? 0);
         }
 
-        private bool IsMirrored(string key) => key.StartsWith(_prefix, StringComparison.Ordinal) && !MirrorKeys.Contains(Bytes(key));
+        private bool IsMirrored(string key) => key.StartsWith(_prefix) && !MirrorKeys.Contains(Bytes(key));
 
         private string Contents(FaultyStore store, long revision, byte[]? cursor = null) => string.Join(' ', store.At(revision)
             .Where(item => IsMirrored(item.Key) && (cursor is null || item.Value.Key.Span.SequenceCompareTo(cursor) < 0))
@@ -391,8 +391,8 @@ public sealed class PrefixMirrorTests
             bool isJump = hasChanged && _last.State == MirrorState.Following && now.State == MirrorState.Following;
             Cover("copy restarted", isRestart);
             Cover("copy changed by the watch", hasChanged && now.Cursor is { } cursor && cursor.AsSpan().SequenceEqual(_last.Cursor));
-            Cover("gap crossed atomically", isJump && _note.Contains("cannot replay", StringComparison.Ordinal));
-            Cover("large revision kept whole", isJump && _note.Contains("is too large", StringComparison.Ordinal));
+            Cover("gap crossed atomically", isJump && _note.Contains("cannot replay"));
+            Cover("large revision kept whole", isJump && _note.Contains("is too large"));
             (_last, _note) = (now, "");
         }
     }

@@ -62,9 +62,9 @@ public sealed class TlsFilesTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync([new Uri("https://localhost:1")], ["get", "k", .. options.Split(' ').Select(Expand)]);
 
         Assert.Equal(2, ran.Code);
-        Assert.StartsWith("kvctl: " + Expand(message), ran.Error, StringComparison.Ordinal);
+        Assert.StartsWith("kvctl: " + Expand(message), ran.Error);
 
-        string Expand(string text) => text.Replace("DIR", _directory.FullName, StringComparison.Ordinal);
+        string Expand(string text) => text.Replace("DIR", _directory.FullName);
     }
 
     /// <summary>Whether a handshake with a server at localhost succeeds.</summary>

@@ -46,7 +46,7 @@ public sealed class EtcdSnapshotTests : IDisposable
             auth.Accounts.Select(user => $"{user.Name} {string.Join(',', user.Roles)} {user.Secret.Length > 0}"));
         Assert.Equal(["a a\0 Read", "app/ app0 Read, Write", "x  Write"], Permissions(auth.FindRole("app")!));
         Assert.True(BCrypt.Net.BCrypt.Verify("adapw", auth.FindUser("ada")!.Secret));
-        Assert.Equal(name == "etcd-3.4.23", ran.Error.Contains("warning", StringComparison.Ordinal));
+        Assert.Equal(name == "etcd-3.4.23", ran.Error.Contains("warning"));
 
         // The next account gets this number.
         Assert.All(auth.Accounts, user => Assert.True(user.Number < AuthAccount.ClusterNumber + 1 + auth.Revision));
@@ -56,8 +56,8 @@ public sealed class EtcdSnapshotTests : IDisposable
     public async Task Restore_WhatRaftStoreCannotUse_IsNamed()
     {
         string file = Encoding.Latin1.GetString(Sample("etcd-3.5.30"))
-            .Replace("app0", "app.", StringComparison.Ordinal).Replace("$2a$04$", "$2a$31$", StringComparison.Ordinal)
-            .Replace("\b\u0007\u0010", "\b\u0009\u0010", StringComparison.Ordinal);
+            .Replace("app0", "app.").Replace("$2a$04$", "$2a$31$")
+            .Replace("\b\u0007\u0010", "\b\u0009\u0010");
 
         (Shell.Ran ran, KvView view) = await RestoreAsync(Encoding.Latin1.GetBytes(file), "--skip-hash-check");
 
@@ -76,7 +76,7 @@ public sealed class EtcdSnapshotTests : IDisposable
         {
             await File.WriteAllBytesAsync(Saved, file);
 
-            Assert.Contains(Expected.Trim(), (await RunAsync("inspect", Saved, "-o", "json")).Text, StringComparison.Ordinal);
+            Assert.Contains(Expected.Trim(), (await RunAsync("inspect", Saved, "-o", "json")).Text);
         }
     }
 
@@ -132,7 +132,7 @@ public sealed class EtcdSnapshotTests : IDisposable
         byte[] file = await SaveAsync(store);
 
         KvView own = (await RestoreAsync(file)).View;
-        Assert.Contains(store.Current.Hash, (await RunAsync("inspect", Saved)).Text, StringComparison.Ordinal);
+        Assert.Contains(store.Current.Hash, (await RunAsync("inspect", Saved)).Text);
         KvView etcd = (await RestoreAsync(file[..^32], "--skip-hash-check")).View;
 
         Assert.InRange(file.Length, own.StoredBytes, own.StoredBytes * 1.15);
@@ -184,7 +184,7 @@ public sealed class EtcdSnapshotTests : IDisposable
         byte[] file = await SaveAsync(store);
 
         Assert.Matches("(?s)2097152 bytes.*valueBytesMax.*--tls-client-auth required", (await RestoreAsync(file[..^300], "--skip-hash-check")).Ran.Error);
-        Assert.DoesNotContain("warning", (await RestoreAsync(file)).Ran.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("warning", (await RestoreAsync(file)).Ran.Error);
     }
 
     [Fact]
@@ -275,7 +275,7 @@ public sealed class EtcdSnapshotTests : IDisposable
         {
             Assert.Equal((6, ""), (ran.Code, ran.Text));
             Assert.Matches(@"offset \d+: ", ran.Error);
-            Assert.Contains(reason, ran.Error, StringComparison.Ordinal);
+            Assert.Contains(reason, ran.Error);
         }
 
         Assert.False(Directory.Exists(Data));

@@ -56,7 +56,7 @@ public sealed class SnapshotCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync([one.Endpoint, other.Endpoint], "snapshot", "save", File);
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains("000000000000000b", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("000000000000000b", ran.Error);
         Assert.Empty(_directory.GetFiles());
 
         static ScriptedServer OfCluster(string id) => new(_ => Reply.Binary(Snapshot(), "RaftStore-Revision: 3", $"RaftStore-Cluster: {id}"));
@@ -72,8 +72,8 @@ public sealed class SnapshotCommandTests : IDisposable
         Shell.Ran ran = await Shell.RunAsync(server, "snapshot", "save", File);
 
         Assert.Equal(4, ran.Code);
-        Assert.Contains("kvctl: snapshot save: ", ran.Error, StringComparison.Ordinal);
-        Assert.Contains("closed the connection after", ran.Error, StringComparison.Ordinal);
+        Assert.Contains("kvctl: snapshot save: ", ran.Error);
+        Assert.Contains("closed the connection after", ran.Error);
         Assert.Equal("the last backup", await System.IO.File.ReadAllTextAsync(Assert.Single(_directory.GetFiles()).FullName));
     }
 
@@ -89,7 +89,7 @@ public sealed class SnapshotCommandTests : IDisposable
             Shell.Ran ran = await Shell.RunAsync(server, "snapshot", "save", File);
 
             Assert.Equal(6, ran.Code);
-            Assert.Contains("offset", ran.Error, StringComparison.Ordinal);
+            Assert.Contains("offset", ran.Error);
             Assert.Empty(_directory.GetFiles());
         }
     }
@@ -101,7 +101,7 @@ public sealed class SnapshotCommandTests : IDisposable
         Shell.Ran nowhere = await Shell.RunAsync([ScriptedServer.RefusingEndpoint()], "snapshot", "save", Path.Combine(_directory.FullName, "none", "x"));
 
         Assert.Equal((4, 2), (nobody.Code, nowhere.Code));
-        Assert.Contains("refused the connection", nobody.Error, StringComparison.Ordinal);
+        Assert.Contains("refused the connection", nobody.Error);
         Assert.Empty(_directory.GetFiles());
     }
 
@@ -160,8 +160,8 @@ public sealed class SnapshotCommandTests : IDisposable
             Shell.Ran inspected = await Offline("snapshot", "inspect", file);
 
             Assert.Equal((2, 2), (saved.Code, inspected.Code));
-            Assert.Contains($"'{file}' is a device or a pipe", saved.Error, StringComparison.Ordinal);
-            Assert.Contains($"'{file}' is a device or a pipe", inspected.Error, StringComparison.Ordinal);
+            Assert.Contains($"'{file}' is a device or a pipe", saved.Error);
+            Assert.Contains($"'{file}' is a device or a pipe", inspected.Error);
         }
 
         Assert.Empty(server.Requests);
@@ -181,11 +181,11 @@ public sealed class SnapshotCommandTests : IDisposable
         foreach (string fact in new[] { "00000000000000ab", "7 of term 3", "revision            3\n", "keys                2\n",
             "n1 (id 1) at 127.0.0.1:7501", "every checksum matches" })
         {
-            Assert.Contains(fact, text.Text, StringComparison.Ordinal);
+            Assert.Contains(fact, text.Text);
         }
 
         Assert.Contains("\"clusterId\":\"00000000000000ab\",\"index\":7,\"term\":3,\"revision\":3,\"compactedRevision\":0,\"keys\":2,\"versions\":2",
-            json.Text, StringComparison.Ordinal);
+            json.Text);
     }
 
     [Fact]
@@ -229,8 +229,8 @@ public sealed class SnapshotCommandTests : IDisposable
         Shell.Ran foreign = await Offline("snapshot", "restore", File, "--data", _directory.FullName);
 
         Assert.Equal((2, 2), (again.Code, foreign.Code));
-        Assert.Contains("n1", again.Error, StringComparison.Ordinal);
-        Assert.Contains("backup.snap", foreign.Error, StringComparison.Ordinal);
+        Assert.Contains("n1", again.Error);
+        Assert.Contains("backup.snap", foreign.Error);
         Assert.Equal(identity, await System.IO.File.ReadAllTextAsync(Path.Combine(Data, "identity.json")));
     }
 
@@ -243,13 +243,13 @@ public sealed class SnapshotCommandTests : IDisposable
         Shell.Ran ran = await Offline("snapshot", "restore", File, "--data", Data, "--name", "east-1", "--peer", "10.0.0.1:7500", "--bump-revision", "1000");
 
         Assert.Equal(0, ran.Code);
-        Assert.Contains("restored revision 3 of cluster 00000000000000ab: 2 keys\n", ran.Text, StringComparison.Ordinal);
-        Assert.Contains("continues from 1003\n", ran.Text, StringComparison.Ordinal);
-        Assert.Contains($"raftstore --name east-1 --data {Data} --peer-listen ", ran.Text, StringComparison.Ordinal);
+        Assert.Contains("restored revision 3 of cluster 00000000000000ab: 2 keys\n", ran.Text);
+        Assert.Contains("continues from 1003\n", ran.Text);
+        Assert.Contains($"raftstore --name east-1 --data {Data} --peer-listen ", ran.Text);
         string identity = await System.IO.File.ReadAllTextAsync(Path.Combine(Data, "identity.json"));
-        Assert.Contains("\"east-1\"", identity, StringComparison.Ordinal);
-        Assert.Contains("\"10.0.0.1:7500\"", identity, StringComparison.Ordinal);
-        Assert.DoesNotContain("00000000000000ab", identity, StringComparison.Ordinal);
+        Assert.Contains("\"east-1\"", identity);
+        Assert.Contains("\"10.0.0.1:7500\"", identity);
+        Assert.DoesNotContain("00000000000000ab", identity);
     }
 
     [Theory]
@@ -267,7 +267,7 @@ public sealed class SnapshotCommandTests : IDisposable
         Shell.Ran ran = await Offline(line.Split(' '));
 
         Assert.Equal(2, ran.Code);
-        Assert.Contains(named, ran.Error, StringComparison.Ordinal);
+        Assert.Contains(named, ran.Error);
     }
 
     private string Data => Path.Combine(_directory.FullName, "data");

@@ -22,7 +22,8 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         Problem? invalid;
         using (BodyBuffer buffer = new())
         {
-            invalid = await bodies.ReadJsonAsync(context, request.Policy, buffer) ?? await request.WaitToParseAsync(buffer.Bytes.Length);
+            invalid = await bodies.ReadJsonAsync(context, request.Policy, buffer);
+            invalid ??= await request.WaitToParseAsync(buffer.Bytes.Length);
             invalid ??= JsonBody.Parse(buffer.Bytes.Span, out body, TransactionParser.Limits);
         }
 
@@ -36,7 +37,9 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         }
 
         using ChangeOutcome outcome = await store.TransactAsync(request.Call, transaction);
-        if ((outcome.Problem ?? await HoldMemoryAsync(context, outcome, transaction.OnlyReads)) is { } refused)
+        Problem? refused = outcome.Problem;
+        refused ??= await HoldMemoryAsync(context, outcome, transaction.OnlyReads);
+        if (refused is not null)
         {
             return refused;
         }
@@ -60,8 +63,10 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         {
             long heldBytes = outcome.Result.EncodedBytes;
             problem = heldBytes > ResponseMemoryLimiter.ChunkBytes ? store.Responses.HoldOrRefuse(context, heldBytes) : null;
-            problem ??= outcome.Reader is { } reader
-                ? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(LongestItem(outcome.Result, reader))) : null;
+            if (problem is null && outcome.Reader is { } reader)
+            {
+                problem = await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(LongestItem(outcome.Result, reader)));
+            }
         }
         catch (RevisionCompactedException lost)
         {

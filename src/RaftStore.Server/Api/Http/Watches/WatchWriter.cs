@@ -123,7 +123,8 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
             (KvItem item, KvItem? previous) = message.Changes[i];
             bool isDelete = item.Version == 0;
             target.Write(i == 0 ? "{\"type\":"u8 : ",{\"type\":"u8);
-            target.Write(!isDelete ? "\"put\",\"item\":"u8 : item.Lease == 0 ? "\"delete\",\"item\":"u8 : "\"expire\",\"item\":"u8);
+            ReadOnlySpan<byte> deletion = item.Lease == 0 ? "\"delete\",\"item\":"u8 : "\"expire\",\"item\":"u8;
+            target.Write(isDelete ? deletion : "\"put\",\"item\":"u8);
             if (!await target.WriteItemAsync(item, stream.Query.KeysOnly || isDelete, stream.Query.Utf8) || !await WritePreviousAsync(target, previous))
             {
                 return false;
