@@ -355,10 +355,7 @@ internal sealed class KvService(
 
                 if (!MayPropose(call.Caller, command))
                 {
-                    // The account may have been deleted since the request began. The client must then log in again.
-                    bool hasAccount = permissions.Rules!.PermissionsOf(call.Caller.Account).IsAuthenticated;
-                    KvResult denied = new(hasAccount ? KvStatus.Forbidden : KvStatus.Unauthenticated, View?.Revision ?? 0, 0, 0, null);
-                    return OutcomeOf(call, new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, denied));
+                    return Deny(call);
                 }
             }
 
@@ -386,6 +383,15 @@ internal sealed class KvService(
         {
             admission.End(isApplied, extraCost);
         }
+    }
+
+    /// <summary>Refuses a write as the state machine would. The account may have been deleted since the request began, and its client must then log in
+    /// again.</summary>
+    private ChangeOutcome Deny(in ServiceCallContext call)
+    {
+        bool hasAccount = permissions.Rules!.PermissionsOf(call.Caller.Account).IsAuthenticated;
+        KvResult denied = new(hasAccount ? KvStatus.Forbidden : KvStatus.Unauthenticated, View?.Revision ?? 0, 0, 0, null);
+        return OutcomeOf(call, new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, denied));
     }
 
     private static ChangeOutcome OutcomeOf(in ServiceCallContext call, in WriteOutcome written)

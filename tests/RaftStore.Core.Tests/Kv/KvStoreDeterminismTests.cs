@@ -50,8 +50,8 @@ public sealed class KvStoreDeterminismTests
     }
 
     [Theory]
-    [InlineData(0, "a3914a7ce0b372a7529c31f3677e0500")]
-    [InlineData(4, "f1cdf8df557cfc42b8f8a9ddc65fa51d")]
+    [InlineData(0, "4b1ebf55165dcd7a242997f26cf72169")]
+    [InlineData(4, "2f6600bc4176d6e416c7384b52d9cee4")]
     public void Apply_FixedLog_GivesGoldenHash(int transactOneIn, string hash)
     {
         // The hash may change only together with the rules version, which is part of it. Otherwise nodes of two builds would disagree.

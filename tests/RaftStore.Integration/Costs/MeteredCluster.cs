@@ -6,7 +6,7 @@ using static RaftStore.TestKit.EtcdCaller;
 
 namespace RaftStore.Integration.Costs;
 
-/// <summary>Two real nodes with users, which run scenarios. A request is first sent under the lowest cost limit, so that its refusal tells its estimate.</summary>
+/// <summary>Two real nodes with users, which run scenarios. A request's refusal under the lowest cost limit tells its estimate.</summary>
 internal sealed partial class MeteredCluster(int costLimit) : IDisposable
 {
     /// <summary>A put is sent each time a node has used this much CPU time, so that the puts add little to it however slow the machine is.</summary>

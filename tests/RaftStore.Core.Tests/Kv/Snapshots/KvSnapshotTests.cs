@@ -33,10 +33,10 @@ public sealed class KvSnapshotTests
     private const string GoldenSettings =
         "01000000" + "00000000" + "0800000000000000"
         + "0C000000" + "01000000" + "0000000000000010" + "0C000000" + "02000000" + "0000010000000000" + "0C000000" + "03000000" + "0000180000000000"
-        + "0C000000" + "04000000" + "0000000000000010" + "0C000000" + "05000000" + "6400000000000000" + "0C000000" + "06000000" + "1900000000000000"
+        + "0C000000" + "04000000" + "C0C62D0000000000" + "0C000000" + "05000000" + "6400000000000000" + "0C000000" + "06000000" + "1900000000000000"
         + "0C000000" + "07000000" + "0100000000000000" + "0C000000" + "08000000" + "0000000000000000";
 
-    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "0A000000";
+    private const string GoldenRules = "07000000" + "00000000" + "0100000000000000" + "04000000" + "0B000000";
 
     private const int KeysAt = 112 + 16 + (8 * 16) + 16 + 8;
 
@@ -68,11 +68,11 @@ public sealed class KvSnapshotTests
     {
         const string Golden =
             // magic, rules version
-            "52534B56534E4150" + "0A000000" + "02000000" + GoldenRevisions
+            "52534B56534E4150" + "0B000000" + "02000000" + GoldenRevisions
             // dropped revision, events owed
             + "0500000000000000" + "0000000000000000" + GoldenNumbers
             // hash over the tables, state hash
-            + "98A7D1682512357984B3C0BB5A427F1E" + "045D73FAFF3301B05ECC191FC9BFE6F5"
+            + "2538E9AEF804C610F5D0067F67344227" + "C4917A848399EDC56D03C8779DC044F1"
             + GoldenSettings
             + GoldenRules
             + GoldenKeys;
