@@ -50,6 +50,11 @@ internal static partial class Program
             else if (SettingSources.Load(args, Environment.GetEnvironmentVariables(), configurationFile, Console.Out) is { } settings)
             {
                 _logsJson = settings.LogsJson;
+                if (settings.Tls is not null)
+                {
+                    OpenSslDefaults.Apply();
+                }
+
                 using ILoggerFactory loggers = ConsoleLog.Create(configurationFile, _logsJson);
                 if (EtcdSettings.VariablesIn(Environment.GetEnvironmentVariable) is [_, ..] ignored)
                 {

@@ -9,20 +9,25 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Writes the responses of one connection. When the buffer is full and the server must wait for the client, the connection takes a permit from
 /// <see cref="MemoryBudget.SendBuffers"/>. It is closed only if the client stalls.</summary>
-internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
+internal sealed class ClientPipeWriter : LargeBufferWriter, IDuplexPipe, IEvictable
 {
     /// <summary>The most memory that a waiting connection holds: Kestrel's 64 KiB buffer, 64 KiB for the next write, and other overhead.</summary>
     public const int BufferBytes = 160 << 10;
 
-    private readonly PipeWriter _output;
+    /// <summary>Bytes are not held back beyond this: three TLS records, which fit into one 64 KiB packet of TCP segmentation offload.</summary>
+    private const int BatchBytes = 48 << 10;
+
     private readonly ConnectionContext _connection;
     private readonly MemoryLimiter _buffers;
     private readonly ClientByteCounter? _meter;
     private ClientId _client;
 
+    /// <summary>What <see cref="SentBytes"/> will be when the announced bytes are sent.</summary>
+    private long _expectedBytes;
+
     private ClientPipeWriter(ConnectionContext connection, ClientId client, MemoryLimiter buffers, ClientByteCounter? meter, ActiveClientCounter recent)
+        : base(connection.Transport.Output)
     {
-        _output = connection.Transport.Output;
         _connection = connection;
         _client = client;
         _buffers = buffers;
@@ -35,12 +40,6 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
 
     /// <inheritdoc/>
     public PipeWriter Output => this;
-
-    /// <inheritdoc/>
-    public override bool CanGetUnflushedBytes => true;
-
-    /// <inheritdoc/>
-    public override long UnflushedBytes => _output.UnflushedBytes;
 
     /// <summary>The last account that used the connection, or else the connection's address.</summary>
     public object Client => _client;
@@ -69,10 +68,7 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
     public void NoteClient(ClientId client)
     {
         _meter?.Client = client;
-        if (client.Account != 0)
-        {
-            _client = client;
-        }
+        _client = client.Account == 0 ? _client : client;
     }
 
     /// <summary>True if the connection would get a permit to wait for its client.</summary>
@@ -88,28 +84,21 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
         return permit is not null;
     }
 
-    /// <inheritdoc/>
-    public override Memory<byte> GetMemory(int sizeHint = 0) => _output.GetMemory(sizeHint);
-
-    /// <inheritdoc/>
-    public override Span<byte> GetSpan(int sizeHint = 0) => _output.GetSpan(sizeHint);
-
-    /// <inheritdoc/>
-    public override void Advance(int bytes) => _output.Advance(bytes);
-
-    /// <inheritdoc/>
-    public override void CancelPendingFlush() => _output.CancelPendingFlush();
-
-    /// <inheritdoc/>
-    public override void Complete(Exception? exception = null) => _output.Complete(exception);
+    /// <summary>Announces that at least this many more bytes will be written and flushed without a pause. Until then, flushes are combined.</summary>
+    public void Expect(long bytes) => _expectedBytes = SentBytes + UnflushedBytes + bytes;
 
     /// <inheritdoc/>
     public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
         long unsent = UnflushedBytes;
+        if (SentBytes + unsent < _expectedBytes && unsent < BatchBytes)
+        {
+            return default;
+        }
+
         _meter?.Sent(unsent);
         SentBytes += unsent;
-        ValueTask<FlushResult> sending = _output.FlushAsync(cancellationToken);
+        ValueTask<FlushResult> sending = base.FlushAsync(cancellationToken);
         return sending.IsCompleted ? sending : WaitAsync(sending);
     }
 

@@ -41,6 +41,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
         endpoint.Use(next => connection =>
         {
             InputOf(connection).Handshake = null;
+            TlsBatchingWriter.Attach(connection);
             return connection.Features.Get<CertificateFeature>() is { } trusted ? CloseIfDistrustedAsync(connection, next, trusted.End) : next(connection);
         });
     }
@@ -67,7 +68,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
             CertificateChainPolicy = current.TrustOnlyAuthorities(),
 
             // Sessions with client certificates must not be resumed, because a resumed session lacks the client's intermediate CAs.
-            AllowTlsResume = current.Authorities is null,
+            AllowTlsResume = current.Authorities is null || OpenSslDefaults.AreApplied,
             RemoteCertificateValidationCallback = (_, certificate, chain, _) => Accepts(connection, certificate, chain),
         };
     }

@@ -90,6 +90,32 @@ public sealed class ClientPipeWriterTests
         Assert.Null(new Client(_unread, address: 1).CheckLongResponse());
     }
 
+    [Theory]
+    [InlineData(100, 1, 1)]
+    [InlineData(5000, 2, 1)]
+    [InlineData(100_000, 7, 2)]
+    public async Task Response_OverTls_LeavesWholeInFewRecordsAndSends(int bytes, int records, int sends)
+    {
+        CountingStream wire = new();
+        DefaultConnectionContext connection = new() { Transport = new Transport(new Pipe().Reader, PipeWriter.Create(wire)) };
+        ClientPipeWriter.Attach(connection, _unread, Client.NoLimits, new ActiveClientCounter());
+        CountingStream tls = new(connection.Transport.Output);
+        connection.Transport = new Transport(connection.Transport.Input, PipeWriter.Create(tls));
+        TlsBatchingWriter.Attach(connection);
+        byte[] response = new byte[bytes];
+        new Random(1).NextBytes(response);
+
+        for (int round = 1; round <= 2; round++)
+        {
+            connection.Transport.Output.Write(response);
+            await connection.Transport.Output.FlushAsync();
+
+            Assert.Equal((round * records, round * sends), (tls.Writes, wire.Flushes));
+        }
+
+        Assert.Equal([.. response, .. response], wire.ToArray());
+    }
+
     /// <summary>Counts calls. With a <paramref name="next"/> writer, it passes on and flushes each write, as TLS does with a record.</summary>
     private sealed class CountingStream(PipeWriter? next = null) : MemoryStream
     {
