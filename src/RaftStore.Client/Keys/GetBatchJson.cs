@@ -11,7 +11,7 @@ internal static class GetBatchJson
     /// <summary>The depth of <c>items</c> in <c>{"responses":[{"get":{"items":[…]}}]}</c>.</summary>
     private const int ItemsDepth = 4;
 
-    /// <summary>Writes the request.</summary>
+    /// <summary>Writes the request without white space, which is the form that a node serves fastest.</summary>
     public static ReadOnlyMemory<byte> Write(ByteSequence[] keys)
     {
         ArrayBufferWriter<byte> json = new(64 * keys.Length);

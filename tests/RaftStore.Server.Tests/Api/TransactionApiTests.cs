@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 
@@ -34,6 +35,33 @@ public sealed class TransactionApiTests(OneNode node) : IClassFixture<OneNode>
         Assert.Equal((1, true), (responses[3]!["get"]!["items"]!.AsArray().Count, (bool)responses[3]!["get"]!["more"]!));
         Assert.Equal("""{"delete":{"deleted":0}}""", responses[4]!.ToJsonString());
         Assert.Equal("1", await node.Client.GetStringAsync($"/v1/kv/{key}/b"));
+    }
+
+    [Theory]
+    [InlineData(1, 0, "")]
+    [InlineData(128, 10, "")]
+    [InlineData(128, 8192, "")]
+    [InlineData(3, 8193, "")]
+    [InlineData(129, 10, "")]
+    [InlineData(2, 10, "=")]
+    [InlineData(2, 10, "\n")]
+    public async Task Gets_OnTheFastPath_RespondLikeTheGeneralPath(int count, int valueBytes, string damage)
+    {
+        string key = OneNode.Key();
+        await node.PutAsync($"{key}/0", new string('v', valueBytes));
+        await node.PutAsync($"{key}/1?ttl=1h", "leased");
+        IEnumerable<string> keys = Enumerable.Range(0, count).Select(i => Convert.ToBase64String(Encoding.UTF8.GetBytes($"{key}/{i % 3}")) + damage);
+        string body = $$$"""{"success":[{{{string.Join(',', keys.Select(one => "{\"get\":{\"key\":\"" + one + "\"}}"))}}}]}""";
+
+        // White space after the document keeps a request off the fast path.
+        Assert.Equal(await SendAsync(body + " "), await SendAsync(body));
+
+        async Task<(HttpStatusCode, string)> SendAsync(string json)
+        {
+            using StringContent content = new(json, Encoding.UTF8, "application/json");
+            using HttpResponseMessage response = await node.Client.PostAsync("/v1/txn", content);
+            return (response.StatusCode, Regex.Replace(await response.Content.ReadAsStringAsync(), "\"revision\":[0-9]+", ""));
+        }
     }
 
     [Fact]

@@ -36,6 +36,16 @@ internal static class KvItemJsonWriter
         return true;
     }
 
+    /// <summary>Writes one item in base64, in one piece.</summary>
+    public static void WriteShortItem(this IBufferWriter<byte> writer, in KvItem item)
+    {
+        writer.Write("{\"key\":"u8);
+        writer.WriteShortString(item.Key.Span, utf8: false);
+        writer.Write(",\"value\":"u8);
+        writer.WriteShortString(item.Value.Span, utf8: false);
+        WriteTail(writer, item, utf8: false, plain: false);
+    }
+
     private static void WriteTail(IBufferWriter<byte> writer, in KvItem item, bool utf8, bool plain)
     {
         writer.Write(",\"createRevision\":"u8);

@@ -7,6 +7,8 @@ namespace RaftStore.Server.Api.Http.Transactions;
 /// <summary><c>POST /v1/txn</c>: atomically evaluates the comparisons and runs the success or failure branch.</summary>
 internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
+    private readonly GetBatchHandler _gets = new(store, common);
+
     public void Map(IEndpointRouteBuilder app)
     {
         RouteGroupBuilder routes = app.MapApiGroup("Keys", "txn", RequiredPermission.Keys);
@@ -24,6 +26,15 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         {
             invalid = await bodies.ReadJsonAsync(context, request.Policy, buffer);
             invalid ??= await request.WaitToParseAsync(buffer.Bytes.Length);
+            if (invalid is null && GetBatchHandler.ParseKeys(buffer.Bytes.Span) is { } keys)
+            {
+                (bool isFinished, Problem? problem) = await _gets.TryHandleAsync(context, request, keys);
+                if (isFinished)
+                {
+                    return problem;
+                }
+            }
+
             invalid ??= JsonBody.Parse(buffer.Bytes.Span, out body, TransactionParser.Limits);
         }
 
