@@ -66,8 +66,8 @@ internal sealed class WatchSession : IAsyncDisposable
     /// <summary>Ends waits for memory. It is cancelled while <see cref="_ending"/> has watches, so that they soon release their permits.</summary>
     private volatile CancellationTokenSource _interrupt = new();
 
-    /// <summary>Completes after the next batch; null unless a progress request waits for one.</summary>
-    private TaskCompletionSource? _nextBatch;
+    /// <summary>Wakes a progress request when a watch may have caught up: its changes were sent, or the hub found none for it.</summary>
+    private readonly WakeSignal _caughtUp = new();
 
     private long _confirmedUntilMs = long.MinValue;
     private long _nextId;
@@ -507,13 +507,17 @@ internal sealed class WatchSession : IAsyncDisposable
         EtcdWatcher? behind = null;
         while (true)
         {
-            // A watch catches up when the hub finds no changes for it, or when its changes are sent.
-            Task dispatched = _owner.Hub.NextDispatchAsync();
-            TaskCompletionSource sent = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            _caughtUp.Reset();
             await _sendLock.AcquireAsync(_end.Token);
             try
             {
                 _end.Token.ThrowIfCancellationRequested();
+                if (_watches.Count > 0)
+                {
+                    _owner.Hub.WakeAfterDispatch(_caughtUp);
+                }
+
+                // With many watches, only the one that was behind is checked until it has caught up.
                 if (behind is null || behind.IsEnded || behind.Stream.IsHandled(revision))
                 {
                     // Clients resume after the revision of a notification. A revision below a watch's start or last event would make them repeat events.
@@ -527,15 +531,13 @@ internal sealed class WatchSession : IAsyncDisposable
                     await _responses.WriteAsync(new WatchResponse { Header = _host.HeaderAt(revision), WatchId = NoWatch }, _end.Token);
                     return;
                 }
-
-                _nextBatch = sent;
             }
             finally
             {
                 _sendLock.Release();
             }
 
-            await Task.WhenAny(dispatched, sent.Task).WaitAsync(_end.Token);
+            await _caughtUp.WaitAsync(_end.Token);
         }
     }
 
@@ -604,8 +606,7 @@ internal sealed class WatchSession : IAsyncDisposable
             fill(batch);
             _sentRevision = Math.Max(_sentRevision, batch.Revision);
             await batch.SendAsync(_responses, _end.Token);
-            _nextBatch?.SetResult();
-            _nextBatch = null;
+            _caughtUp.Wake();
         }
         catch (Exception failure)
         {

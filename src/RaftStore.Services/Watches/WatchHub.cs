@@ -64,6 +64,7 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// <summary>Each group's message for the current revision; null if the message was too large.</summary>
     private readonly Dictionary<WatchGroup, WatchMessage?> _open = [];
     private readonly HashSet<WatchGroup> _told = [];
+    private readonly HashSet<IWatchListener> _afterDispatch = [];
 
     /// <summary>The groups that are out of the index until the current dispatch ends.</summary>
     private readonly List<WatchGroup> _deferred = [];
@@ -85,7 +86,6 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
 
     /// <summary>Pins the changes after <see cref="Seen"/>, so that compaction cannot drop them before the hub has delivered them.</summary>
     private KvReader? _unseen;
-    private TaskCompletionSource? _nextDispatch;
     private long _seen;
     private long _revisionLead;
     private int _watches;
@@ -114,13 +114,12 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
     /// revision grow faster than the log index.</summary>
     public static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
 
-    /// <summary>Completes the next time that <see cref="Seen"/> may have advanced, if any watch is open.</summary>
-    public Task NextDispatchAsync()
+    /// <summary>Wakes a listener once, the next time that <see cref="Seen"/> may have advanced. Only call this while a watch is open.</summary>
+    public void WakeAfterDispatch(IWatchListener listener)
     {
         lock (_gate)
         {
-            _nextDispatch ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            return _nextDispatch.Task;
+            _afterDispatch.Add(listener);
         }
     }
 
@@ -223,8 +222,12 @@ internal sealed class WatchHub(ReplicaHost host, long maxStalenessMs)
             _unseen?.Dispose();
             _unseen = reader?.View.OpenReader(ReaderKind.Node);
             CheckStall(replica.Status, replica.ApplyTimeUs);
-            _nextDispatch?.SetResult();
-            _nextDispatch = null;
+            foreach (IWatchListener listener in _afterDispatch)
+            {
+                listener.Wake();
+            }
+
+            _afterDispatch.Clear();
             return _isFollowing;
         }
     }

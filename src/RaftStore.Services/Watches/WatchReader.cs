@@ -2,21 +2,18 @@ using RaftStore.Node.Watches;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>The listener of a request that has only one watch, and waits for it.</summary>
-internal sealed class WatchReader : IWatchListener
+/// <summary>Reads the stream of a request that has only one watch, and waits for it.</summary>
+internal sealed class WatchReader
 {
     private readonly WatchStream _stream;
-    private TaskCompletionSource? _woken;
+    private readonly WakeSignal _signal = new();
 
-    /// <summary>Becomes the listener of a stream. The caller still disposes of the stream.</summary>
+    /// <summary>Sets the listener of a stream. The caller still disposes of the stream.</summary>
     public WatchReader(WatchStream stream)
     {
         _stream = stream;
-        stream.Listener = this;
+        stream.Listener = _signal;
     }
-
-    /// <inheritdoc/>
-    public void Wake() => Volatile.Read(ref _woken)?.TrySetResult();
 
     /// <summary>Waits for changes. The messages count against the memory budget until the next call, so the caller must have dropped them by then.</summary>
     /// <param name="into">A list that is cleared, and receives the messages. It stays empty if the wait times out, or if the watch has ended
@@ -33,17 +30,15 @@ internal sealed class WatchReader : IWatchListener
         long endMs = host.Clock.NowMs + (long)timeout.TotalMilliseconds;
         while (true)
         {
-            // Create the signal before reading, so that no change after the read is missed.
-            TaskCompletionSource woken = new(TaskCreationOptions.RunContinuationsAsynchronously);
-            Interlocked.Exchange(ref _woken, woken);
+            _signal.Reset();
             await _stream.CatchUpAsync(into, Left(), cancellationToken);
             if (into.Count > 0 || _stream.ResumeAt > 0 || _stream.IsStalled || Left() == TimeSpan.Zero)
             {
                 return;
             }
 
-            await woken.Task.WaitAsync(Left(), host.Time, cancellationToken).SuppressThrowing();
-            cancellationToken.ThrowIfCancellationRequested();
+            using ITimer timer = host.Time.CreateTimer(static signal => ((WakeSignal)signal!).Wake(), _signal, Left(), Timeout.InfiniteTimeSpan);
+            await _signal.WaitAsync(cancellationToken);
         }
 
         TimeSpan Left() => TimeSpan.FromMilliseconds(Math.Max(0, endMs - host.Clock.NowMs));

@@ -22,7 +22,8 @@ public sealed class PeerPortTests
             TestNode node = cluster.Nodes[(int)target - 1];
             using RawPeerConnection nonMember = await RawPeerConnection.ConnectAsync(node, target, id, 77, "nobody", RawPeerConnection.Control);
             uint other = (target % 3) + 1;
-            using RawPeerConnection impostor = await RawPeerConnection.ConnectAsync(node, target, id, other, $"n{other}", RawPeerConnection.Control);
+            using RawPeerConnection impostor =
+                await RawPeerConnection.ConnectAsync(node, target, id, other, $"n{other}", RawPeerConnection.Control, cluster.Nodes[(int)other - 1].PeerPort);
             foreach (long named in (long[])[HighestTerm, term + 1, term])
             {
                 await nonMember.SendAsync(VoteRequest, named, 1L << 50, term);

@@ -27,16 +27,19 @@ internal sealed class RawPeerConnection : IDisposable
     /// <param name="sender">The id to claim.</param>
     /// <param name="name">The name to claim.</param>
     /// <param name="channel"><see cref="Control"/> or <see cref="Bulk"/>.</param>
-    public static async Task<RawPeerConnection> ConnectAsync(TestNode target, uint targetId, ulong cluster, uint sender, string name, byte channel)
+    /// <param name="port">The peer port to claim.</param>
+    public static async Task<RawPeerConnection> ConnectAsync(
+        TestNode target, uint targetId, ulong cluster, uint sender, string name, byte channel, int port = 1)
     {
         var connection = new RawPeerConnection(cluster, sender, targetId);
         await connection._socket.ConnectAsync(IPAddress.Loopback, target.PeerPort);
         byte[] id = new byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(id, cluster);
+        const byte Version = (byte)Kv.RulesVersion.Latest;
         byte[] hello =
         [
-            0x08, 1, 0x10, 1, 0x19, .. id, 0x20, .. Varint(sender), .. Text(0x2a, name), 0x30, .. Varint(targetId), .. Text(0x3a, target.Name), 0x40, channel,
-            .. Text(0x52, "127.0.0.1:1"),
+            0x08, Version, 0x10, Version, 0x19, .. id, 0x20, .. Varint(sender), .. Text(0x2a, name), 0x30, .. Varint(targetId), .. Text(0x3a, target.Name),
+            0x40, channel, .. Text(0x52, $"127.0.0.1:{port}"),
         ];
         byte[] header = new byte[12];
         "RSP1"u8.CopyTo(header);

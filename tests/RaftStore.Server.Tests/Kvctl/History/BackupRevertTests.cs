@@ -123,9 +123,10 @@ public sealed class BackupRevertTests : IAsyncDisposable
         await StartAsync(etcdApi);
         long to = await FillAsync(keys);
         string[] then = await ListAsync();
-        await _client.DeleteRangeAsync(App);
+        await FillAsync(keys - 1, letter: 'w');
+        await _client.DeleteAsync($"app/{keys - 1:00000}");
         await CompactAsync();
-        await KvctlAsync("settings", "set", "requestCostMax=600");
+        await KvctlAsync("settings", "set", "requestCostMax=6000");
         await KvctlAsync("quota", "set", "app/", "--keys", $"{keys - 1}");
 
         Shell.Ran dryRun = await RevertAsync(to, answer: null, "--dry-run");
@@ -221,12 +222,12 @@ public sealed class BackupRevertTests : IAsyncDisposable
         Eventually.HoldsAsync($"revision {revision} is archived", async () => (await _client.Maintenance.BackupsAsync()).ArchivedRevision >= revision);
 
     /// <returns>The last revision.</returns>
-    private async Task<long> FillAsync(int keys, int valueBytes = 1)
+    private async Task<long> FillAsync(int keys, int valueBytes = 1, char letter = 'v')
     {
         long revision = 0;
         foreach (int[] some in Enumerable.Range(0, keys).Chunk(valueBytes > 1 ? 1 : 128))
         {
-            revision = (await some.Aggregate(_client.Txn(), (txn, i) => txn.Put($"app/{i:00000}", new string('v', valueBytes))).CommitAsync()).Revision;
+            revision = (await some.Aggregate(_client.Txn(), (txn, i) => txn.Put($"app/{i:00000}", new string(letter, valueBytes))).CommitAsync()).Revision;
         }
 
         return revision;
