@@ -14,8 +14,7 @@ namespace RaftStore.Kv.Commands;
 /// <param name="TtlMs">The time to live of the claim's lease, in milliseconds. With a <see cref="Lease"/>, 0 leaves that lease as it is.</param>
 /// <param name="Waits">True to join the queue if somebody else holds the lock.</param>
 /// <remarks>A transaction could not do this in one entry, because the key contains the id of a lease that does not exist yet.
-/// <para><see cref="KvResult.Previous"/> is the claim's key without its value. <see cref="KvResult.Version"/> is reused for the fencing token, and is 0 while
-/// the claim waits. See also <see cref="RequestOf"/>.</para>
+/// <para>Read a successful result with <see cref="ClaimOf"/>, <see cref="IsHolder"/> and <see cref="RequestOf"/>.</para>
 /// <code>
 ///  0  kind 12, format 1, flags (bit 0: waits, 1: must exist, 2: has a value), 0
 ///  4  u32  bytes of the name
@@ -50,6 +49,16 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
 
     /// <inheritdoc/>
     public int ValueBytes => Value?.Length ?? 0;
+
+    /// <summary>The caller's claim, without its owner.</summary>
+    public static LockClaim ClaimOf(in KvResult result)
+    {
+        KvItem key = result.Previous!.Value;
+        return new LockClaim(key.Key, key.Lease, key.CreateRevision, key.ModRevision);
+    }
+
+    /// <summary>True if the caller holds the lock. The result's version is then the fencing token, and otherwise 0.</summary>
+    public static bool IsHolder(in KvResult result) => result.Version > 0;
 
     /// <summary>Tells the requests apart that share a claim: 0 for the one that created it, and otherwise the request's log index, which its result carries
     /// as the version of an extra part.</summary>

@@ -78,7 +78,15 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
     internal static LeaseGrant Grant(KvState state, long id, long ttlMs, bool isSingleKey, bool isSession = false, string? lockOwner = null)
     {
         long chosen = id != 0 ? id : state.Leases.FreeIdFrom(state.AppliedIndex * IdsPerEntry);
-        state.Leases.Add(new KvLease(chosen, ttlMs, state.ClusterTimeMs, isSingleKey) { Owner = state.Account, IsSession = isSession, LockOwner = lockOwner });
+        state.Leases.Add(new KvLease(chosen, ttlMs, state.ClusterTimeMs, isSingleKey)
+        {
+            Owner = state.Account,
+            IsSession = isSession,
+            LockOwner = lockOwner,
+
+            // The same entry puts the claim's key.
+            LockToken = lockOwner is null ? 0 : state.Revision + 1,
+        });
         return new LeaseGrant(chosen, ttlMs);
     }
 }

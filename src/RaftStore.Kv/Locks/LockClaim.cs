@@ -16,7 +16,7 @@ public sealed record LockClaim(ReadOnlyMemory<byte> Key, long Lease, long Token,
     /// <summary>A slash, a minus sign and 16 digits.</summary>
     internal const int MaxSuffixBytes = 18;
 
-    /// <summary>The <see cref="Tables.KvLease.LockOwner"/> of the key's lease; null if the client brought its own lease.</summary>
+    /// <summary>The <see cref="Tables.KvLease.LockOwner"/> of the key's lease; null unless that lease was granted for this claim.</summary>
     public string? Owner { get; init; }
 
     /// <summary>The lock's name.</summary>

@@ -277,12 +277,13 @@ internal sealed class KvState
             if (after.Lease != before.Lease)
             {
                 SharedClaims.Remove(before.CreateRevision, before.Lease);
+                Leases.NoteClaim(before.Lease, before.CreateRevision, exists: false);
             }
         }
 
         if (LockClaim.IsClaim(key, after.Lease))
         {
-            string? owner = Leases.Find(after.Lease)!.LockOwner;
+            string? owner = Leases.NoteClaim(after.Lease, after.CreateRevision, exists: true);
             Locks = Locks.Add(new LockClaim(key.ToArray(), after.Lease, after.CreateRevision, after.ModRevision) { Owner = owner });
         }
 

@@ -37,10 +37,14 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     public string? LockOwner { get; init; }
 
     /// <summary>False if the lease was created for a lock whose key has been deleted. Its holder learns of the loss when its next renewal fails.</summary>
-    public bool IsRenewable => LockOwner is null || ClaimCount > 0;
+    public bool IsRenewable => LockOwner is null || HasClaim;
 
-    /// <summary>How many of the lease's keys are claims on locks.</summary>
-    internal int ClaimCount { get; init; }
+    /// <summary>If a lock request created the lease, the token of that request's claim; otherwise 0. The lease may get other claims, which are not the
+    /// owner's.</summary>
+    internal long LockToken { get; init; }
+
+    /// <summary>True while the claim with <see cref="LockToken"/> exists. This follows from the keys.</summary>
+    internal bool HasClaim { get; init; }
 
     /// <summary>The memory of the keys and the owner, in bytes.</summary>
     internal long VariableBytes => KeySet.Bytes + (sizeof(char) * (LockOwner?.Length ?? 0));

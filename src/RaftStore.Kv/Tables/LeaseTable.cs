@@ -191,7 +191,7 @@ internal sealed class LeaseTable : StateTable
             }
             else
             {
-                Put(old with { KeySet = old.KeySet.Remove(key), ClaimCount = old.ClaimCount - (LockClaim.IsClaim(key, from) ? 1 : 0) });
+                Put(old with { KeySet = old.KeySet.Remove(key) });
             }
         }
 
@@ -205,8 +205,21 @@ internal sealed class LeaseTable : StateTable
             return false;
         }
 
-        Put(lease with { KeySet = lease.KeySet.Add(key), ClaimCount = lease.ClaimCount + (LockClaim.IsClaim(key, to) ? 1 : 0) });
+        Put(lease with { KeySet = lease.KeySet.Add(key) });
         return true;
+    }
+
+    /// <summary>Records that a claim was added or removed.</summary>
+    /// <returns>The claim's owner; null unless its lease was granted for it.</returns>
+    internal string? NoteClaim(long id, long token, bool exists)
+    {
+        if (Find(id) is not { } lease || lease.LockToken != token)
+        {
+            return null;
+        }
+
+        Put(lease with { HasClaim = exists });
+        return lease.LockOwner;
     }
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
@@ -274,12 +287,13 @@ internal sealed class LeaseTable : StateTable
 /// 24  i64  0; or 1 for a single-key lease, 2 for a session, else 0; plus 4 if the lease is renewed in memory, and 8 if it has a lock owner
 /// 32  i64  0, or the session's highest settled sequence number
 /// 40  i64  0, or the account that granted the lease
-/// 48  the lock owner, as UTF-8
+/// 48  i64  0, or the token of the lock's claim
+/// 56  the lock owner, as UTF-8
 /// </code>
 /// </remarks>
 public sealed class LeasesView : TableView
 {
-    private const int RecordBytes = 48;
+    private const int RecordBytes = 56;
     private const uint InMemoryFlag = 4;
     private const uint LockOwnerFlag = 8;
 
@@ -330,6 +344,7 @@ public sealed class LeasesView : TableView
         foreach (KvLease lease in _leases.Values)
         {
             Write(record, lease.Id, lease.TtlMs, lease.RenewedMs, FlagsOf(lease), lease.SettledUpTo, lease.Owner);
+            BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(48), lease.LockToken);
             yield return lease.LockOwner is null ? record : (byte[])[.. record, .. Encoding.UTF8.GetBytes(lease.LockOwner)];
         }
     }
@@ -337,7 +352,7 @@ public sealed class LeasesView : TableView
     /// <summary>The hash of all replicated data of a lease, except for its keys, which are hashed separately.</summary>
     internal static UInt128 HashOf(KvLease lease)
     {
-        ulong lockOwner = lease.LockOwner is null ? 0 : unchecked((ulong)Hash128.Of(Encoding.UTF8.GetBytes(lease.LockOwner)));
+        ulong lockOwner = lease.LockOwner is null ? 0 : unchecked((ulong)Hash128.Of(Encoding.UTF8.GetBytes(lease.LockOwner)) + (ulong)lease.LockToken);
         return Hash128.Of(
             [unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, FlagsOf(lease), (ulong)lease.SettledUpTo, (ulong)lease.Owner, lockOwner]);
     }
@@ -360,9 +375,10 @@ public sealed class LeasesView : TableView
         long kind = BinaryPrimitives.ReadInt64LittleEndian(record[24..]);
         long settledUpTo = BinaryPrimitives.ReadInt64LittleEndian(record[32..]);
         long owner = BinaryPrimitives.ReadInt64LittleEndian(record[40..]);
+        long lockToken = BinaryPrimitives.ReadInt64LittleEndian(record[48..]);
         ReadOnlySpan<byte> lockOwner = record[RecordBytes..];
         bool hasLockOwner = (kind & LockOwnerFlag) != 0;
-        if (lockOwner.Length > (hasLockOwner ? LockClaim.MaxTextBytes : 0) || !Utf8.IsValid(lockOwner))
+        if (lockOwner.Length > (hasLockOwner ? LockClaim.MaxTextBytes : 0) || !Utf8.IsValid(lockOwner) || hasLockOwner != (lockToken != 0))
         {
             return false;
         }
@@ -381,6 +397,7 @@ public sealed class LeasesView : TableView
             IsRenewedInMemory = isInMemory,
             SettledUpTo = settledUpTo,
             Owner = owner,
+            LockToken = lockToken,
             LockOwner = hasLockOwner ? Encoding.UTF8.GetString(lockOwner) : null,
         };
         return KvLease.IsTtl(number) && renewedMs >= 0 && kind is >= 0 and <= 2 && settledUpTo >= 0 && owner >= 0;

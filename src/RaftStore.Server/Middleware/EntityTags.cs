@@ -48,6 +48,19 @@ internal static class EntityTags
         return new Problem(ProblemType.InvalidCondition, $"{header} must be one mod revision in double quotes, such as \"5\", or *.");
     }
 
+    /// <summary>Refuses a condition on a request that would ignore it.</summary>
+    /// <param name="subject">What the request is about, such as "a range".</param>
+    /// <returns>The error, or null.</returns>
+    public static Problem? RefuseAny(IHeaderDictionary headers, string subject)
+    {
+        if (headers.IfMatch.Count == 0 && headers.IfNoneMatch.Count == 0)
+        {
+            return null;
+        }
+
+        return new Problem(ProblemType.InvalidCondition, $"If-Match and If-None-Match apply to one key, not to {subject}.");
+    }
+
     /// <summary>Parses the <c>If-Match</c> and <c>If-None-Match</c> headers of a write.</summary>
     public static Problem? TryParseForWrite(IHeaderDictionary headers, out KvCondition condition)
     {

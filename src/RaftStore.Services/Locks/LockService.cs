@@ -20,7 +20,8 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
     /// <summary>Errors with this status or a higher one come from the cluster, not from the request.</summary>
     private const int ServerErrorStatus = 500;
 
-    private static readonly Problem Lost = new(ProblemType.LockNotHeld, "You are no longer in this lock's queue: your key or its lease has ended. Ask again.");
+    private static readonly Problem Lost = new(ProblemType.LockNotHeld,
+        "You are no longer in this lock's queue: your key or its lease has ended. Ask again, with a new Idempotency-Key if you sent one.");
 
     private readonly LockWaiters _waiters = new(host, settings.MaxElectionTimeoutMs);
 
@@ -35,10 +36,9 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
             return LockOutcome.Refused(Explain(refused));
         }
 
-        KvItem key = joined.Result.Previous!.Value;
-        LockClaim claim = new(key.Key, key.Lease, key.CreateRevision, key.ModRevision);
-        LockTicket ticket = new(claim, AcquireLockCommand.RequestOf(joined.Result), joined.Result.Revision);
-        return new LockOutcome(ticket, IsHolder: joined.Result.Version > 0);
+        KvResult result = joined.Result;
+        LockTicket ticket = new(AcquireLockCommand.ClaimOf(result), AcquireLockCommand.RequestOf(result), result.Revision);
+        return new LockOutcome(ticket, AcquireLockCommand.IsHolder(result));
     }
 
     /// <summary>Waits until the claim of an earlier <see cref="JoinAsync"/> holds its lock. If it does not by then, the claim keeps its place.</summary>

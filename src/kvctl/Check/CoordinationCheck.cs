@@ -56,7 +56,9 @@ internal sealed class CoordinationCheck
             .Concat(LockModel.Check(holds).Reverse()).Concat(QuotaModel.Check(_quotaBytes, ofQuota));
         IGrouping<long, CoordinationCall>[] tries = [.. sessions.SelectMany(session => Writes(session).GroupBy(write => write.Sequence))
             .Where(same => same.Any(write => write.IsDone))];
-        (string Name, int Count)[] kinds = [("leases", leases.Length), ("sessions", tries.Length), ("locks", holds.Length), ("quotas", readings)];
+        int etcdHolds = _clients.OfType<LockWorker>().Sum(client => client.EtcdGrants);
+        (string Name, int Count)[] kinds =
+            [("leases", leases.Length), ("sessions", tries.Length), ("locks", holds.Length), ("locks through etcd's API", etcdHolds), ("quotas", readings)];
         return new CoordinationResult(
             [.. violations.GroupBy(violation => violation.Title).SelectMany(rule => rule.Take(MaxViolationsPerRule))],
             [
@@ -87,6 +89,6 @@ internal sealed class CoordinationCheck
 /// <summary>The result of checking leases, sessions, locks and quotas.</summary>
 /// <param name="RuleViolations">The first few violations of each rule.</param>
 /// <param name="Counts">How many items of each kind were checked. Each count has a JSON name and a display label.</param>
-/// <param name="Unchecked">The features ("leases", "sessions", "locks", "quotas") that no client could use.</param>
+/// <param name="Unchecked">The features, such as "leases", that no client could use.</param>
 internal sealed record CoordinationResult(
     IReadOnlyList<RuleViolation> RuleViolations, IReadOnlyList<(string Name, string Label, int Count)> Counts, IReadOnlyList<string> Unchecked);

@@ -13,6 +13,9 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
 
     private readonly string _name = Uri.EscapeDataString(name);
 
+    /// <summary>How often this client got the lock through etcd's API.</summary>
+    public int EtcdGrants { get; private set; }
+
     protected override async Task UseOneAsync(CancellationToken stop)
     {
         int waitMs = Random.Next(3) * 250;
@@ -22,6 +25,7 @@ internal sealed class LockWorker(CheckContext load, int seed, string name, bool 
             return;
         }
 
+        EtcdGrants += usesEtcdApi ? 1 : 0;
         List<CoordinationCall> calls = Begin(grant, TtlMs);
         long token = grant.Revision;
         Request release = new(CallKind.Release, HttpMethod.Delete, $"/v1/locks/{_name}?token={token}") { GoneErrors = ["lock-held", "lock-not-held"] };

@@ -41,6 +41,7 @@ internal static class ExportCommand
             ListOptions options = new() { Consistency = session.Consistency, Revision = await at.ResolveAsync(session, cancellationToken) };
             long keys = 0;
             long locks = 0;
+            long leased = 0;
             long nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
             IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(KeyRange.Prefix(common), options, cancellationToken);
             await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
@@ -62,6 +63,7 @@ internal static class ExportCommand
                 }
 
                 keys++;
+                leased += item.Lease == 0 ? 0 : 1;
                 if (Environment.TickCount64 >= nextProgressMs)
                 {
                     session.Note($"exported {TextFormat.Count(keys, "key")} so far");
@@ -74,6 +76,11 @@ internal static class ExportCommand
             if (locks > 0)
             {
                 session.Note($"left out {TextFormat.Count(locks, "key")} of locks and elections");
+            }
+
+            if (leased > 0)
+            {
+                session.Note($"warning: an import makes {TextFormat.Count(leased, "key")} with a lease permanent, such as a leader's or a registration");
             }
 
             return ExitCode.Ok;

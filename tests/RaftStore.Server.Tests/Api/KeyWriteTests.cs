@@ -102,6 +102,12 @@ public sealed class KeyWriteTests(OneNode node) : IClassFixture<OneNode>
         }
     }
 
+    [Theory]
+    [InlineData("/v1/increment?key=k")]
+    [InlineData("/v1/txn")]
+    public async Task Post_WithACondition_Is400(string target) =>
+        await ProblemAssert.IsAsync(ProblemType.InvalidCondition, await node.SendAsync(HttpMethod.Post, target, ("If-Match", "*")));
+
     [Fact]
     public async Task Write_BothConditions_Is400()
     {

@@ -25,6 +25,11 @@ internal sealed class IncrementEndpoint(KvService store, BodyReader bodies, Comm
             return Parameter.Invalid("'key' is missing. Name the key that holds the number, as in /v1/increment?key=visits.");
         }
 
+        if (EntityTags.RefuseAny(context.Request.Headers, "an increment") is { } conditional)
+        {
+            return conditional;
+        }
+
         (IncrementRequest body, Problem? unreadable) = await bodies.ReadJsonAsync<IncrementRequest>(context, request);
         if (unreadable is not null)
         {

@@ -13,10 +13,9 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
     /// <summary>Handles <c>GET</c> and <c>HEAD</c> for a range.</summary>
     public async ValueTask<Problem?> ListAsync(HttpContext context, KvRequest request)
     {
-        IHeaderDictionary headers = context.Request.Headers;
-        if (headers.IfMatch.Count > 0 || headers.IfNoneMatch.Count > 0)
+        if (EntityTags.RefuseAny(context.Request.Headers, "a range") is { } conditional)
         {
-            return new Problem(ProblemType.InvalidCondition, "If-Match and If-None-Match apply to one key, not to a range.");
+            return conditional;
         }
 
         RequestTarget target = request.Target;
@@ -56,7 +55,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
 
         range = cursorText is null ? range : cursor.Resolve(read.Reader!, range).Rest(range, reverse);
         long revision = read.Revision;
-        bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
+        bool isStream = MediaTypes.Accepts(context.Request.Headers.Accept, MediaTypes.Ndjson);
         RangeCursor items = read.Reader!.Read(new RangeQuery(range)
         {
             // Revision 0 means the empty store in this API, but the latest revision in a RangeQuery. If the client asks for revision 0, read revision 1, at

@@ -62,10 +62,9 @@ internal sealed class KvWriteHandler(KvService store, BodyReader bodies, CommonH
     /// <summary>Handles <c>DELETE</c> for a range.</summary>
     public async ValueTask<Problem?> DeleteRangeAsync(HttpContext context, KvRequest request)
     {
-        IHeaderDictionary headers = context.Request.Headers;
-        if (headers.IfMatch.Count > 0 || headers.IfNoneMatch.Count > 0)
+        if (EntityTags.RefuseAny(context.Request.Headers, "a range") is { } conditional)
         {
-            return new Problem(ProblemType.InvalidCondition, "If-Match and If-None-Match apply to one key, not to a range.");
+            return conditional;
         }
 
         ChangeOutcome outcome = await store.WriteAsync(request.Call, new DeleteRangeCommand(KeyQuery.RangeOf(request.Target)));

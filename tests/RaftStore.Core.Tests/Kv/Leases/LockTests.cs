@@ -92,6 +92,29 @@ public sealed class LockTests
         Assert.Equal(9000, _store.Current.Table<LeasesView>().Find(waiting.Lease!.Value.Id)!.TtlMs);
     }
 
+    // Defect: every key NAME/LEASE counted as the lock that the lease was granted for.
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Lease_WithAClaimOnAnotherLock_BelongsOnlyToItsOwn(bool isRestarted)
+    {
+        long lease = Acquire("a").Lease!.Value.Id;
+        AcquireLockCommand other = new(Bytes.Of("other"), Owner: "", TtlMs: 0, Waits: true) { Lease = lease };
+        long token = Apply(other.Encode().Span).Version;
+        if (isRestarted)
+        {
+            Reload();
+        }
+
+        Apply(new ReleaseLockCommand(other.Name, token).Encode().Span);
+        Assert.Equal("a", Assert.Single(Claims()).Owner);
+        Assert.True(_store.Current.Table<LeasesView>().Find(lease)!.IsRenewable);
+
+        Apply(other.Encode().Span);
+        Apply(DeleteCommand.Encode(LockClaim.KeyOf(Job, lease)));
+        Assert.False(_store.Current.Table<LeasesView>().Find(lease)!.IsRenewable);
+    }
+
     [Fact]
     public void Leave_OfASharedClaim_WorksOnlyForItsLastRequest()
     {

@@ -19,7 +19,7 @@ public sealed class MirrorSimulationTests
     public async Task Mirror_BetweenSimulatedClusters_CopiesOnlyWholeRevisions()
     {
         HashSet<string> covered = [];
-        ulong seeds = ulong.Parse(Environment.GetEnvironmentVariable("MIRROR_SEEDS") ?? "6");
+        ulong seeds = ulong.Parse(Environment.GetEnvironmentVariable("MIRROR_SEEDS") ?? "12");
         string[] points = ["leased key mirrored", "machine lost power", "mirror's watch compacted", "repeated transaction refused", "zombie fenced"];
 
         // A change of the simulated code changes every run, so the first seeds may miss a point.

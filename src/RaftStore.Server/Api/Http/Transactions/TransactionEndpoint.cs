@@ -20,6 +20,11 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
 
     private async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
+        if (EntityTags.RefuseAny(context.Request.Headers, "a transaction") is { } conditional)
+        {
+            return conditional;
+        }
+
         TransactionRequest body = null!;
         Problem? invalid;
         using (BodyBuffer buffer = new())
