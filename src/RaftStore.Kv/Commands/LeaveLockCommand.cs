@@ -1,6 +1,5 @@
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Locks;
-using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;

@@ -172,7 +172,7 @@ public sealed class SnapshotStore
         SnapshotReceiver receiver = CompletedReceiver(metadata);
         try
         {
-            return OpenReceived(metadata, receiver);
+            return OpenExpected(metadata, receiver);
         }
         catch
         {
@@ -181,7 +181,7 @@ public sealed class SnapshotStore
         }
     }
 
-    private SnapshotFileReader OpenReceived(SnapshotMetadata metadata, SnapshotReceiver receiver)
+    private SnapshotFileReader OpenExpected(SnapshotMetadata metadata, SnapshotReceiver receiver)
     {
         string path = PathOf(SnapshotReceiver.Name);
         SnapshotFileReader reader = new(_files.Open(path, FileOpenMode.Read), path, _cluster, onClose: null, onVerified: () => receiver.IsVerified = true);

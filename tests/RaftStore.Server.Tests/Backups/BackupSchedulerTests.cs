@@ -172,7 +172,7 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         }
 
         // The new file exists before the manifest names it. Until then, a restore rightly doubts that it has the newest users.
-        await Eventually.HoldsAsync("the changes are archived again", () => 
+        await Eventually.HoldsAsync("the changes are archived again", () =>
             Catalog() is { Manifest.Last: { } newest } now && now.Changes.Contains(newest) && now.Ranges()[^1].LastRevision == last);
         Assert.Equal(last - 1, RestoredKeys());
     }

@@ -99,7 +99,7 @@ public sealed class NodeHostTests
                 cluster.SettingsOf(member.Name) with { PeerListen = member.PeerAddress, PeerAdvertise = member.PeerAddress, InitialMembers = [.. moved] });
         }
 
-        await Eventually.HoldsAsync("the list has the new addresses", () => 
+        await Eventually.HoldsAsync("the list has the new addresses", () =>
             cluster["n1"].Members!.Voters.Select(member => member.PeerAddress).SequenceEqual(moved.Select(member => member.PeerAddress)));
         Assert.All(cluster.Names, name => Assert.Empty(cluster[name].DuplicatePeers));
     }
