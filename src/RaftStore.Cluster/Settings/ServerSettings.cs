@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using RaftStore.Cluster.Limits;
-using RaftStore.Kv;
 
 namespace RaftStore.Cluster.Settings;
 

@@ -61,7 +61,7 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
     public static bool IsHolder(in KvResult result) => result.Version > 0;
 
     /// <summary>Tells the requests apart that share a claim: 0 for the one that created it, and otherwise the request's log index, which its result carries
-    /// as the version of an extra part.</summary>
+    /// as the version of an extra part. That part's revision is the one at which the request found the claim.</summary>
     public static long RequestOf(in KvResult result) => result.Parts.Count == 0 ? 0 : result.Parts[0].Version;
 
     /// <inheritdoc/>
@@ -199,6 +199,7 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
     {
         KvState state = entry.State;
         byte[] key = LockClaim.KeyOf(Name, lease);
+        KvResult before = entry.Unchanged(KvStatus.Done);
         KeyVersion? existing = isQueued ? state.Versions.Find(key).Live : null;
         if (existing is null || (Value is not null && !existing.Value.Value.SequenceEqual(Value)))
         {
@@ -225,6 +226,6 @@ public readonly record struct AcquireLockCommand(byte[] Name, string Owner, long
         }
 
         state.SharedClaims.Set(claim.Stamp.CreateRevision, lease, state.AppliedIndex);
-        return result with { Parts = [entry.Unchanged(KvStatus.Done) with { Version = state.AppliedIndex }] };
+        return result with { Parts = [before with { Version = state.AppliedIndex }] };
     }
 }

@@ -1,4 +1,3 @@
-using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;

@@ -37,7 +37,8 @@ internal sealed class LockService(ReplicaHost host, KvService store, LeaseServic
         }
 
         KvResult result = joined.Result;
-        LockTicket ticket = new(AcquireLockCommand.ClaimOf(result), AcquireLockCommand.RequestOf(result), result.Revision);
+        long revision = result.Parts is [var repeated] ? repeated.Revision : result.Revision;
+        LockTicket ticket = new(AcquireLockCommand.ClaimOf(result), AcquireLockCommand.RequestOf(result), revision);
         return new LockOutcome(ticket, AcquireLockCommand.IsHolder(result));
     }
 

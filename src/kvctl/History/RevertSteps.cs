@@ -1,5 +1,4 @@
 using Grpc.Core;
-using RaftStore.Client;
 using RaftStore.Etcd;
 using RaftStore.Kvctl.Migration;
 using RaftStore.Kvctl.Mirroring;

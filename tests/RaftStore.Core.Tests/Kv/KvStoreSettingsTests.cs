@@ -3,7 +3,6 @@ using RaftStore.Kv.Commands;
 using RaftStore.Kv.Reads;
 using RaftStore.Kv.Snapshots;
 using RaftStore.Kv.Store;
-using RaftStore.Kv.Tests.Support;
 
 namespace RaftStore.Kv.Tests;
 

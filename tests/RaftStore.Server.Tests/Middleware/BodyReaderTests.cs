@@ -1,8 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using RaftStore.Cluster.Limits;
-using RaftStore.Cluster.Settings;
 using RaftStore.Server.Middleware;
-using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;
 
 namespace RaftStore.Server.Tests.Middleware;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
 using RaftStore.Cluster.Limits;
-using RaftStore.Cluster.Settings;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Services.Errors;

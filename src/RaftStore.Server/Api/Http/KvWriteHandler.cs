@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using System.Text.Unicode;
-using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Server.Middleware;
 
