@@ -68,7 +68,10 @@ internal sealed class ClientPipeWriter : LargeBufferWriter, IDuplexPipe, IEvicta
     public void NoteClient(ClientId client)
     {
         _meter?.Client = client;
-        _client = client.Account == 0 ? _client : client;
+        if (client.Account != 0)
+        {
+            _client = client;
+        }
     }
 
     /// <summary>True if the connection would get a permit to wait for its client.</summary>

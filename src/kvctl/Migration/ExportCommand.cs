@@ -72,19 +72,23 @@ internal static class ExportCommand
             }
 
             document?.WriteTo(session.Io.Output);
-            session.Note($"exported {TextFormat.Count(keys, "key")}");
-            if (locks > 0)
-            {
-                session.Note($"left out {TextFormat.Count(locks, "key")} of locks and elections");
-            }
-
-            if (leased > 0)
-            {
-                session.Note($"warning: an import makes {TextFormat.Count(leased, "key")} with a lease permanent, such as a leader's or a registration");
-            }
-
+            Summarize(session, keys, locks, leased);
             return ExitCode.Ok;
         });
         return command;
+    }
+
+    private static void Summarize(Session session, long keys, long locks, long leased)
+    {
+        session.Note($"exported {TextFormat.Count(keys, "key")}");
+        if (locks > 0)
+        {
+            session.Note($"left out {TextFormat.Count(locks, "key")} of locks and elections");
+        }
+
+        if (leased > 0)
+        {
+            session.Note($"warning: an import makes {TextFormat.Count(leased, "key")} with a lease permanent, such as a leader's or a registration");
+        }
     }
 }
