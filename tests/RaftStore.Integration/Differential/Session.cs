@@ -289,14 +289,14 @@ internal sealed class Session(EtcdTransport store) : IDisposable
     private static bool IsBytes(Step step, string field) =>
         field is "key" or "range_end" or "value" || (field == "name" && !step.Path.StartsWith("auth/"));
 
-    /// <summary>Copies JSON with its fields in order, and changes or drops its values.</summary>
+    /// <summary>Copies JSON with its fields in order, and changes or drops its values. It also sorts the lists whose order etcd leaves open.</summary>
     private static JsonNode? Map(JsonNode? node, string name, Func<string, JsonNode, JsonNode?> change) => node switch
     {
         null => null,
         JsonObject fields => new JsonObject(fields.OrderBy(field => field.Key, StringComparer.Ordinal)
             .Select(field => KeyValuePair.Create(field.Key, Map(field.Value, field.Key, change))).Where(field => field.Value is not null)),
         JsonArray elements => new JsonArray([.. elements.Select(element => Map(element, name, change))
-            .OrderBy(element => name is "leases" or "keys" ? element!.ToJsonString() : "", StringComparer.Ordinal)]),
+            .OrderBy(element => name is "leases" or "keys" or "perm" ? element!.ToJsonString() : "", StringComparer.Ordinal)]),
         _ => change(name, node.DeepClone()),
     };
 }
